@@ -54,8 +54,7 @@ func observation(t *testing.T, cluster *setup.Cluster, h message.Health, text st
 		"paused":     {},
 		"restricted": {LinkErr: &transport.RefusedError{Reason: transport.ReasonNotAdmitted}},
 		"swapped":    {LinkErr: &transport.IdentityError{Peer: cluster.Genesis.Members[0].Key}},
-		"0.2":        {Connected: true, Cluster: cluster.Epochs.Cluster()},
-		"0.1":        {Connected: true},
+		"silent":     {Connected: true},
 	}[text]; ok {
 		return &o
 	}

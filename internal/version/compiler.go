@@ -56,13 +56,13 @@ func SameGo(a, b string) bool {
 }
 
 // JoinGo returns a text of at most limit bytes that has the version of twothirds, and the release of Go as its last word.
-// A replica reports both in one field, because older clients cannot decode an answer that has another.
+// HEALTH has one field for both.
 func JoinGo(program, release string, limit int) string {
 	last := " " + release[:min(len(release), limit/2)]
 	return program[:min(len(program), limit-len(last))] + last
 }
 
-// SplitGo reverses JoinGo. The release is empty if the text names none, like that of release 0.8 of twothirds or older.
+// SplitGo reverses JoinGo. The release is empty if the text names none.
 func SplitGo(text string) (program, release string) {
 	i := strings.LastIndexByte(text, ' ')
 	if i < 0 || !goversion.IsValid(text[i+1:]) {

@@ -2,12 +2,12 @@ package message
 
 import "github.com/twothirds-bft/twothirds/pbft/quorum"
 
-// FetchHealth asks a replica for its Health. Only clients send it (spec S4).
+// FetchHealth asks a replica for its Health. Only clients send it (spec S4). A replica answers any combination of the flags.
 type FetchHealth struct {
 	Nonce    uint64
-	Problems bool // asks for Health.Problems and Avoided; releases up to 0.5 can decode none of the three
-	Mute     bool // asks for Health.Mute; releases up to 0.6 can decode neither
-	Waits    bool // asks for Health.Waits; releases up to 0.7 can decode neither
+	Problems bool // asks for Health.Problems and Avoided
+	Mute     bool // asks for Health.Mute
+	Waits    bool // asks for Health.Waits
 }
 
 // HealthProgramMax is the length in bytes of the longest Health.Program.
@@ -33,7 +33,7 @@ type Health struct {
 
 	Downloaded, DownloadSize uint64 // bytes of the snapshot that it downloads, or 0
 
-	Program                           string // the release of this module, then a space and that of Go, which releases up to 0.8 omit; any bytes
+	Program                           string // the release of this module, then a space and that of Go; any bytes
 	Level, LevelSupported             uint32 // the active feature level, and the highest that it supports
 	Application, ApplicationSupported uint32 // likewise for the application's version
 

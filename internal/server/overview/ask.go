@@ -25,12 +25,9 @@ type Observation struct {
 	Connected   bool
 	LinkErr     error          // why the last attempt to connect has failed
 	Cluster     message.Digest // the id of its cluster; zero if it has not told it
-	KnowsEpochs bool           // it has answered FETCH-EPOCH, which releases 0.1 and 0.2 do not
+	KnowsEpochs bool           // it has answered FETCH-EPOCH
 	Again       uint64         // its recovery generation, from that answer
 }
-
-// olderRelease reports whether the replica has answered HELLO, but not the question that was sent before it.
-func (o *Observation) olderRelease() bool { return !o.Cluster.IsZero() && !o.KnowsEpochs }
 
 // asker is a running Ask.
 type asker struct {
@@ -45,8 +42,6 @@ type asker struct {
 // Ask connects to the members and judges their answers. It extends the cluster's history by the changes of members that
 // they prove. It asks a second time, after a pause, unless all are idle at the same block and healthy, and a third time
 // if that meets a new view change. Each round waits at most for timeout in each epoch.
-//
-// The connections are new each time, because the handshake is the only sign of life that release 0.1 gives.
 func Ask(ctx context.Context, cluster *setup.Cluster, dial setup.Dialer, timeout time.Duration) (_ *Overview, err error) {
 	a := &asker{cluster: cluster, replicas: maps.Clone(cluster.Members), seen: map[transport.Peer]*Observation{}, late: map[transport.Peer]bool{}}
 	if a.links, err = dial.Connect(cluster.Members); err != nil {
@@ -128,15 +123,11 @@ func (a *asker) round(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// question asks one replica. Every release that knows HELLO answers one of another cluster with its own id. The answers
-// come in the same order, so HEALTH is the last. A replica drops the forms of FETCH-HEALTH that are newer than its
-// release, and its first answer counts.
+// question asks one replica. The HELLO names no cluster, so the replica answers it with the id of its own. The answers
+// come in the same order, so HEALTH is the last.
 func (a *asker) question(key transport.Peer) {
 	a.links.Tell(key, &message.FetchEpoch{Epoch: a.cluster.Epochs.Epoch()}, &message.Hello{},
-		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true, Waits: true},
-		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true}, // for release 0.7
-		&message.FetchHealth{Nonce: a.nonce, Problems: true},             // for release 0.6
-		&message.FetchHealth{Nonce: a.nonce})
+		&message.FetchHealth{Nonce: a.nonce, Problems: true, Mute: true, Waits: true})
 }
 
 // awaited notes the state of the links, and returns the replicas whose answer may still come.
@@ -148,7 +139,7 @@ func (a *asker) awaited() map[transport.Peer]bool {
 		o.Connected, o.LinkErr = link.Connected, link.LastErr
 		_, member := a.cluster.Members[key]
 		failed := !o.Connected && o.LinkErr != nil
-		if (member || o.KnowsEpochs) && o.Health == nil && !failed && !o.olderRelease() && !a.late[key] {
+		if (member || o.KnowsEpochs) && o.Health == nil && !failed && !a.late[key] {
 			awaited[key] = true
 		}
 	}

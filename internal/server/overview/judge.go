@@ -22,7 +22,6 @@ type judge struct {
 	seen    []Observation // by member
 
 	reached message.Seq // the block that was executed in the earlier round
-	level   uint32      // the active feature level
 }
 
 // Judge describes a cluster by the observations of its current members. It is a pure function.
@@ -40,7 +39,6 @@ func Judge(cluster *setup.Cluster, seen map[transport.Peer]*Observation) *Overvi
 	}
 	j.Executed = j.highestBlock(func(o *Observation) *message.Health { return o.Health })
 	j.reached = j.highestBlock(func(o *Observation) *message.Health { return o.Earlier })
-	j.findLevel()
 	j.findView()
 	for i := range j.Members {
 		j.Members[i].State, j.Members[i].Reason = j.state(i)
@@ -83,15 +81,6 @@ func (j *judge) highestBlock(round func(*Observation) *message.Health) (highest 
 	return highest
 }
 
-func (j *judge) findLevel() {
-	j.level = j.cluster.Genesis.Level
-	for _, o := range j.seen {
-		if o.Health != nil && j.saying(func(h *message.Health) bool { return h.Level >= o.Health.Level }) >= j.quorums.Weak() {
-			j.level = max(j.level, o.Health.Level)
-		}
-	}
-}
-
 // findView finds the view that has the most power, if that is a weak quorum. The primary follows from the view.
 func (j *judge) findView() {
 	most := j.quorums.Weak() - 1
@@ -106,9 +95,10 @@ func (j *judge) findView() {
 	}
 }
 
-// works reports whether a member counts towards a quorum.
+// works reports whether a member counts towards a quorum. Such a member has answered in the last round.
 func (j *judge) works(i int) bool {
-	return slices.Contains([]State{stateHealthy, stateDegraded, stateReachable}, j.Members[i].State)
+	state := j.Members[i].State
+	return state == stateHealthy || state == stateDegraded
 }
 
 // findMargin counts the members that work. This client may reach members that cannot reach each other, so the margin is
@@ -122,7 +112,7 @@ func (j *judge) findMargin() {
 		return
 	}
 	hears := func(i int, most int64) bool {
-		return j.works(i) && j.seen[i].Health != nil && j.seen[i].Health.Margin <= most
+		return j.works(i) && j.seen[i].Health.Margin <= most
 	}
 	for _, o := range j.seen {
 		if h := o.Health; h != nil && j.power(func(i int) bool { return hears(i, h.Margin) }) >= j.quorums.Weak() {
@@ -177,10 +167,7 @@ func (j *judge) conclude() {
 		j.Verdict = Unknown
 	case j.Margin < 0:
 		j.Verdict = NoQuorum
-	case some(func(s State) bool { return s == stateReachable }) && j.saying(func(h *message.Health) bool { return h.Margin >= j.Margin }) < j.quorums.Weak():
-		j.Verdict = Degraded
-		j.notef("Too few members report their health to confirm that those of releases 0.1 and 0.2 work. The margin assumes that they do.")
-	case blamed, j.Margin < int64(j.Power-j.Quorum) || j.View == nil || some(func(s State) bool { return s != stateHealthy && s != stateReachable }):
+	case blamed, j.Margin < int64(j.Power-j.Quorum) || j.View == nil || some(func(s State) bool { return s != stateHealthy }):
 		j.Verdict = Degraded
 	default:
 		j.Verdict = Healthy

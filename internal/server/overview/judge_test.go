@@ -34,19 +34,6 @@ func TestViewNeedsAWeakQuorum(t *testing.T) {
 	}
 }
 
-// One member's claim of a feature level does not make a silent member look broken (spec S4).
-func TestLevelNeedsAWeakQuorum(t *testing.T) {
-	for second, want := range []State{stateReachable, stateUnresponsive} {
-		seen := map[transport.Peer]*Observation{
-			key(0): {Connected: true, Health: &message.Health{Level: 1}},
-			key(1): {Connected: true, Health: &message.Health{Level: uint32(second)}},
-			key(2): {Connected: true},
-		}
-
-		require.Equal(t, want, Judge(newCluster(t, 4), seen).Members[2].State)
-	}
-}
-
 // The margin is lowered only by a weak quorum of working members, and the note names exactly those (spec S4).
 func TestMarginNeedsAWeakQuorum(t *testing.T) {
 	all, fewer, isolated := message.Health{Margin: 1}, message.Health{}, message.Health{Margin: -1}

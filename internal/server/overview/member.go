@@ -101,7 +101,7 @@ func (j *judge) noteBlame() (blamed bool) {
 // view change that a further failure would cause also ends their muteness (spec R2, S4).
 func (j *judge) noteMute() {
 	for i, m := range j.Members {
-		if m.Report != nil && m.Report.Mute && j.works(i) {
+		if j.works(i) && m.Report.Mute {
 			j.notef("Replica %d does not vote fully until the next view, which begins within a term. Wait for that before you restart another voter.", m.Replica)
 		}
 	}
@@ -125,7 +125,7 @@ func (j *judge) foreign(o *Observation) bool {
 // state judges one member, and says why it is not healthy.
 func (j *judge) state(i int) (State, string) {
 	o := &j.seen[i]
-	switch upgraded := j.level > 0 || j.Epoch > 0; {
+	switch {
 	case j.foreign(o):
 		return stateRefused, "it belongs to cluster " + o.Cluster.Hex() + cmp.Or(founding.Others(j.cluster.Genesis).Advice(o.Cluster), "; check --genesis")
 	case o.Health != nil:
@@ -138,14 +138,8 @@ func (j *judge) state(i int) (State, string) {
 		return stateHealthy, ""
 	case !o.Connected:
 		return j.linkFailure(o.LinkErr)
-	case o.olderRelease() && upgraded:
-		return stateNotVoting, "its release is too old for the cluster's feature level"
-	case o.olderRelease():
-		return stateReachable, "it runs release 0.2, which does not report its health"
-	case o.KnowsEpochs || upgraded:
-		return stateUnresponsive, "it accepts the connection, but does not answer"
 	}
-	return stateReachable, "it accepts the connection and is silent, as release 0.1 is"
+	return stateUnresponsive, "it accepts the connection, but does not answer"
 }
 
 // failure returns why a member that has answered does not count towards a quorum, or "" if it does.

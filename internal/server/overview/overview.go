@@ -24,8 +24,6 @@ const (
 	// Or its application is behind, or has been in one call for a second. Or it has a [problem](#problems) other than
 	// `peer_clock` and `convicted`, which blame another member.
 	stateDegraded State = "degraded"
-	// The member runs an old release that does not report its health.
-	stateReachable State = "reachable"
 )
 
 // The states of members that do not.
@@ -44,8 +42,7 @@ const (
 	stateDownloading State = "downloading"
 	// Its log is more than a second behind, or it is in an earlier epoch.
 	stateLagging State = "lagging"
-	// The member is a learner, its `again` differs from that of most working members, its signer fails, or its release is
-	// too old for the feature level.
+	// The member is a learner, its `again` differs from that of most working members, or its signer fails.
 	stateNotVoting State = "not-voting"
 	// The member does not hear from a quorum. The cause may be
 	// [its own disk or links](monitoring.md#a-replica-is-unreachable).
@@ -109,7 +106,7 @@ type Report struct {
 	Problems             []string      `json:"problems,omitempty"` // the kinds
 	Again                uint64        `json:"again,omitempty"`    // the recovery generation
 	Program              string        `json:"program"`
-	Go                   string        `json:"go,omitempty"` // the release of Go; releases up to 0.8 report none
+	Go                   string        `json:"go,omitempty"` // the release of Go
 	Level                uint32        `json:"level"`
 	LevelSupported       uint32        `json:"level_supported"`
 	Application          uint32        `json:"application"`

@@ -103,9 +103,9 @@ func TestSlowApplicationsKeepTheQuorum(t *testing.T) {
 // replica returns the answer to a message, or nil.
 type replica func(message.Message) message.Message
 
-// current is a replica of this release whose application has executed the given block.
+// current is a correct replica whose application has executed the given block.
 func current(cluster *setup.Cluster, executed func() message.Seq) replica {
-	hello := older(cluster)
+	hello := greeting(cluster)
 	return func(m message.Message) message.Message {
 		switch m := m.(type) {
 		case *message.FetchEpoch:
@@ -117,8 +117,8 @@ func current(cluster *setup.Cluster, executed func() message.Seq) replica {
 	}
 }
 
-// older is a replica of release 0.2, which knows only HELLO.
-func older(cluster *setup.Cluster) replica {
+// greeting is a replica that answers only HELLO.
+func greeting(cluster *setup.Cluster) replica {
 	id := cluster.Epochs.Cluster() // read now, because Ask changes the cluster
 	return func(m message.Message) message.Message {
 		if h, ok := m.(*message.Hello); ok && h.Cluster != id {
@@ -176,28 +176,6 @@ func TestAsk(t *testing.T) {
 			return answer
 		}
 	}
-	withoutProblems := func(m message.Message) message.Message {
-		if q, ok := m.(*message.FetchHealth); ok && q.Problems {
-			return nil
-		}
-		return idle(m)
-	}
-	withoutMute := func(m message.Message) message.Message {
-		if q, ok := m.(*message.FetchHealth); ok && q.Mute {
-			return nil
-		}
-		return troubled(1)(m)
-	}
-	withoutWaits := func(m message.Message) message.Message { // its problem shows that it was asked all that it can tell
-		q, ok := m.(*message.FetchHealth)
-		switch {
-		case ok && q.Waits:
-			return nil
-		case ok && q.Mute:
-			return troubled(1)(m)
-		}
-		return idle(m)
-	}
 	silent := func(message.Message) message.Message { return nil }
 	for name, c := range map[string]struct {
 		others, last replica
@@ -211,13 +189,10 @@ func TestAsk(t *testing.T) {
 		"problem":         {idle, troubled(1), Degraded, stateDegraded, pause},
 		"blame":           {troubled(1 << measure.ProblemPeerClock), idle, Degraded, stateHealthy, pause},
 		"unknown problem": {idle, troubled(1 << 31), Degraded, stateDegraded, pause},
-		"problem of 0.7":  {idle, withoutWaits, Degraded, stateDegraded, pause},
-		"problem of 0.6":  {idle, withoutMute, Degraded, stateDegraded, pause},
-		"0.5":             {idle, withoutProblems, Healthy, stateHealthy, 0},
-		"0.2":             {idle, older(cluster), Healthy, stateReachable, 0},
-		"0.1":             {idle, silent, Healthy, stateReachable, 3 * time.Second},
+		"only greets":     {idle, greeting(cluster), Degraded, stateUnresponsive, 3*time.Second + pause},
+		"silent":          {idle, silent, Degraded, stateUnresponsive, 3*time.Second + pause},
 		"wrong nonce":     {idle, replaying, Degraded, stateUnresponsive, 3*time.Second + pause},
-		"other genesis":   {idle, older(newCluster(t, 5)), Degraded, stateRefused, pause},
+		"other genesis":   {idle, current(newCluster(t, 5), func() message.Seq { return 5 }), Degraded, stateRefused, pause},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -228,6 +203,29 @@ func TestAsk(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each FETCH-HEALTH asks for all that a replica can tell (spec S4, S6, S7).
+func TestAskWantsTheWholeHealth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, 4)
+		idle := current(cluster, func() message.Seq { return 5 })
+		questions := make(chan message.FetchHealth, 100)
+		recording := func(m message.Message) message.Message {
+			if q, ok := m.(*message.FetchHealth); ok {
+				questions <- *q
+			}
+			return idle(m)
+		}
+
+		ask(t, cluster, idle, idle, idle, recording)
+		synctest.Wait()
+
+		require.NotEmpty(t, questions)
+		for range len(questions) { // a link that comes up has the question repeated
+			require.Equal(t, message.FetchHealth{Nonce: 1, Problems: true, Mute: true, Waits: true}, <-questions)
+		}
+	})
 }
 
 // A view change that ends within a second does not make a cluster degraded (spec S4, T8).

@@ -23,7 +23,7 @@ func (j *judge) compareGenerations() {
 		}
 	}
 	for i, o := range j.seen {
-		if o.Health == nil || !j.works(i) {
+		if !j.works(i) {
 			continue
 		}
 		m := &j.Members[i]

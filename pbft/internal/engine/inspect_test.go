@@ -28,7 +28,7 @@ func TestHealthShowsItsAge(t *testing.T) {
 
 		r.engine.Measures.Problems.Store(&measure.Problems{measure.ProblemDisk: "full"})
 		assert.EqualValues(t, 32, r.engine.ownHealth(&message.FetchHealth{Problems: true}).Problems)
-		assert.Zero(t, r.engine.ownHealth(new(message.FetchHealth)).Problems, "release 0.5 could not decode them")
+		assert.Zero(t, r.engine.ownHealth(new(message.FetchHealth)).Problems, "they are sent only on request")
 
 		key.blocks.Store(true)
 		go r.cfg.Local.Submit(t.Context(), []byte("b")) //nolint:errcheck // it only makes the loop sign
@@ -59,7 +59,27 @@ func TestHealthIsAnsweredAfterTheStart(t *testing.T) {
 	})
 }
 
-// Release 0.6 cannot decode an answer that says that the replica is mute (spec S4).
+// A client of release 0.9 sends FETCH-HEALTH in four forms (spec S4).
+func TestEachFormOfFetchHealthIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, from := newRig(t)
+		r.run(t, from)
+		synctest.Wait()
+
+		for _, question := range []*message.FetchHealth{
+			{Nonce: 1, Problems: true, Mute: true, Waits: true},
+			{Nonce: 2, Problems: true, Mute: true},
+			{Nonce: 3, Problems: true},
+			{Nonce: 4},
+		} {
+			r.engine.Receive(outsider, frameOf(t, question))
+
+			assert.Equal(t, question.Nonce, only[*message.Health](t, &r.out).Nonce)
+		}
+	})
+}
+
+// HEALTH says that the replica is mute only if the question asks for that (spec S4).
 func TestHealthShowsMutenessOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, from := newRig(t)

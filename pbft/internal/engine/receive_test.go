@@ -290,6 +290,23 @@ func TestReadersOfOtherClustersAndEpochs(t *testing.T) {
 	})
 }
 
+// A client of release 0.9 asks for hashes only once the replica has answered such a READ without queries (spec Q6).
+func TestReadWithoutQueriesIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, from := newRigOf(t, func(app *exec.App) {
+			app.Query = func(_ message.PublicKey, query []byte) ([]byte, error) { return query, nil }
+		})
+		r.run(t, from)
+		r.submit(t, "a")
+
+		r.engine.Receive(outsider, frameOf(t, &message.Read{Cluster: r.Door.Cluster(), ID: 7, Hashes: true}))
+
+		answers := only[*message.Answers](t, &r.out)
+		require.EqualValues(t, 7, answers.ID)
+		require.Empty(t, answers.List)
+	})
+}
+
 // order has the outsider open a session and execute an operation, and returns its question for the signed result.
 func (r *rig) order(t *testing.T) *message.Certify {
 	send := func(q message.Request) message.Reply {

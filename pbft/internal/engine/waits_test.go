@@ -210,7 +210,7 @@ func TestOnlyTheSlowestPrimariesAreReported(t *testing.T) {
 	assert.EqualValues(t, 99, got.Slow[0].Replica)
 }
 
-// Release 0.7 cannot decode an answer that has waits (spec S7).
+// HEALTH has the waits only if the question asks for them (spec S7).
 func TestHealthShowsWaitsOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, from := newRig(t)
