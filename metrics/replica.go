@@ -219,7 +219,6 @@ func (s *replicaScrape) collectLinks() {
 	s.out.value(signatures, float64(s.Checked))
 	s.out.value(dropped, float64(s.Frames.Refused), "invalid")
 	s.out.value(dropped, float64(s.Frames.Stale), "stale")
-	s.out.value(dropped, float64(s.Frames.Excess), "rate_limit")
 	for why, n := range s.Stats.Drops {
 		s.out.value(dropped, float64(n), strings.ReplaceAll(core.Drop(why).String(), "-", "_"))
 	}

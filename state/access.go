@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"iter"
 
 	"github.com/twothirds-bft/twothirds/state/internal/access"
@@ -8,34 +9,13 @@ import (
 
 func init() {
 	access.Of = func(view any) access.View {
-		if v, ok := view.(interface{ accessed() accessedView }); ok {
-			return v.accessed()
+		v, ok := view.(interface{ accessed() accessedView })
+		if !ok {
+			panic(fmt.Sprintf("table: a %T is not supported as a Reader; pass a *state.View or a *state.Tx", view))
 		}
-		return foreignView{}
+		return v.accessed()
 	}
 }
-
-// foreignView stands for an application's own table.Reader. It has only what the reads of release 0.6 need to keep
-// working, and its other methods panic.
-type foreignView struct{ access.View }
-
-// Edition implements access.View.
-func (foreignView) Edition() int { return 0 }
-
-// Observer implements access.View.
-func (foreignView) Observer() access.Observer { return nil }
-
-// Notice implements access.View.
-func (foreignView) Notice(access.Index) {}
-
-// CountRead implements access.View.
-func (foreignView) CountRead(int) {}
-
-// BeginUpkeep implements access.View.
-func (foreignView) BeginUpkeep() {}
-
-// EndUpkeep implements access.View.
-func (foreignView) EndUpkeep() {}
 
 // accessedView implements access.View.
 type accessedView struct{ *View }

@@ -169,13 +169,6 @@ func TestNoCommitIsInventedAtACheckpoint(t *testing.T) {
 	require.Zero(t, r.loggedState().Commit)
 }
 
-// Outdated keeps its released behaviour.
-func TestOutdated(t *testing.T) {
-	require.False(t, core.Outdated(8, 8, false))
-	require.True(t, core.Outdated(8, 8, true))
-	require.True(t, core.Outdated(9, 8, false))
-}
-
 // Spec C1: anyone can replay the certificate of an earlier checkpoint. It is no fork, although its block is forgotten.
 func TestOldCheckpointCertChangesNothing(t *testing.T) {
 	r := newLone(t, 4, 3)

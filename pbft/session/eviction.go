@@ -70,25 +70,6 @@ func (t *Table) Vacancies() int {
 	return max(t.cfg.Sessions-t.occupancy.active, 0) // the sessions of former members may exceed the limit
 }
 
-// Slack says whether an admissible request is contingent, which means that requests of other clients can make it
-// inadmissible. Ticks, level requests, changes and requests that take a vacancy are contingent. Such a request stays
-// admissible as long as fewer than slack other contingent requests are applied before it (spec X11).
-//
-// Deprecated: The engine does not use it, because a faulty primary can order contingent requests at will.
-func (t *Table) Slack(r *message.Request) (slack int, contingent bool) {
-	if _, ok := r.Statement(); ok || r.EpochBound() {
-		return 1, true
-	}
-	switch s := t.byClient[r.Client]; {
-	case t.level == 0:
-	case s == nil:
-		return t.Vacancies(), t.member(r.Client) < 0
-	case t.idle(s):
-		return t.cfg.Sessions - t.occupancy.clients + 1, !s.member
-	}
-	return 0, false
-}
-
 // victim returns the session to evict for a key that has none, or nil if a new slot is available. From level 1 on,
 // members' sessions are neither counted nor evicted (spec X10), and judgeOpening has made sure that the victim is idle.
 func (t *Table) victim(key message.PublicKey) *session {

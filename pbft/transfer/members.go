@@ -5,11 +5,6 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// SetMembers is like SetEpoch, but keeps the root.
-//
-// Deprecated: Use SetEpoch, which also protects against a quorum of a past epoch's keys.
-func (m *Machine) SetMembers(members *message.Members) { m.SetEpoch(members, m.keeper.cfg.Root) }
-
 // SetEpoch passes to the members of a later epoch, which begins after block root. All snapshots are certified again,
 // and a download waits until the new members vouch for its snapshot (spec G9). A new member counts as linked, since its
 // link may have come up before it was known as one.

@@ -273,3 +273,14 @@ func TestUnlistedIndexIsLoudAndRepairable(t *testing.T) {
 	repaired.upgrade(2)
 	require.Equal(t, []int{1, 0}, repaired.indexed())
 }
+
+// The state may still say that an earlier index of the same name was built.
+func TestIndexIsIdleBeforeItsVersion(t *testing.T) {
+	for adoption := range uint32(2) {
+		h := newHotel(t, adoption, 2).start()
+		require.NoError(t, h.do(func(tx *state.Tx) error { tx.Set("guests.mail", []byte("built")); return nil }))
+
+		require.NoError(t, h.put(0, "a"))
+		require.NoError(t, h.put(1, "a"))
+	}
+}

@@ -201,11 +201,3 @@ func TestDevelopmentClusterKeepsItsInitialData(t *testing.T) {
 		require.Contains(t, output, step[1], step[0])
 	}
 }
-
-func TestProgramKeepsItsOwnInitialDataFlag(t *testing.T) {
-	var own flag.FlagSet
-	value := own.String("initial-data", "", "")
-
-	require.NoError(t, new(Program).Command("app", &own).ParseFlags([]string{"--initial-data", "mine"}))
-	require.Equal(t, "mine", *value)
-}

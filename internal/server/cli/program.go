@@ -22,9 +22,6 @@ type Program struct {
 	Hooks   []Hook
 	Prepare []func(*setup.Node) error               // called once, before the first Open and before --check
 	Started []func(*pbft.Replica, pbft.Application) // called after each start
-
-	// ownInitialData means that the program declares --initial-data itself, as one for release 0.4 may.
-	ownInitialData bool
 }
 
 // Hook extends the command that runs a replica, and declares its flags. The function that it returns is called once
@@ -39,7 +36,6 @@ var Subcommands []func(p *Program, own *flag.FlagSet) *cobra.Command
 // Command returns the whole command line of a program that calls twothirds.Main. Without a subcommand it runs the
 // replica. It also accepts the program's own flags, and panics as package flag does if one of their names is taken.
 func (p *Program) Command(name string, own *flag.FlagSet) *cobra.Command {
-	p.ownInitialData = own.Lookup("initial-data") != nil
 	root, node := p.replicaCommand(name, "net/replica0/node.toml"), p.NodeCommand()
 	root.SilenceUsage, root.SilenceErrors, root.CompletionOptions.DisableDefaultCmd = true, true, true
 	own.VisitAll(func(f *flag.Flag) {
