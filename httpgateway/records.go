@@ -20,7 +20,7 @@ const (
 )
 
 // A record's id is the age of the store at which it expires (8 bytes, big endian), followed by the hash of its key.
-// Release 0.4 has only the first three buckets, and ignores the others.
+// A store that release 0.4 wrote has only the first three buckets.
 var (
 	indexBucket   = []byte("index")   // the hash of a key to an id; the bucket's sequence is the age of the store
 	recordBucket  = []byte("records") // an id to a record; the bucket's sequence is the size of all records

@@ -276,7 +276,7 @@ func TestRestoreFromCopiesOfDifferentMoments(t *testing.T) {
 	says(t, 2, restore+"net/replica0/node.toml", "the genesis of the cluster that was backed up")
 	template, err := os.ReadFile("next/genesis.toml")
 	require.NoError(t, err)
-	require.NotContains(t, string(template), "origin", "releases 0.1 and 0.2 refuse that key")
+	require.NotContains(t, string(template), "origin", "only the restore adds that table")
 	require.NoError(t, os.RemoveAll("next/replica0/log"))
 	require.NoError(t, os.Rename("net/replica0/log", "next/replica0/log"))
 	says(t, 1, restore+"next/replica0/node.toml", "never overwrites")

@@ -140,7 +140,8 @@ func (f *gatewayFile) listen(file string) (net.Listener, error) {
 	return l, nil
 }
 
-// clientConfig describes the gateway's client. A query of the store is also an operation, which older replicas need.
+// clientConfig describes the gateway's client. A query of the store is also an operation, which has room for
+// a longer answer.
 func (f *gatewayFile) clientConfig(key *crypto.PrivateKey, log *slog.Logger) client.Config {
 	home, _ := readHome(f.Home) // loadGateway has checked it
 	return client.Config{Key: key, Home: home, Logger: log, QueryOperation: func(query []byte) []byte { return query }}

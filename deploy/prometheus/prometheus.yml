@@ -11,9 +11,6 @@ scrape_configs:
   - job_name: twothirds
     static_configs:
       - targets: [127.0.0.1:7700, 127.0.0.1:7701, 127.0.0.1:7702, 127.0.0.1:7703]
-    # The alerts need the label replica_id, which replicas of release 0.3 lack.
-    metric_relabel_configs:
-      - {source_labels: [replica], target_label: replica_id}
     # With admin_tls_cert and admin_client_ca:
     # scheme: https
     # tls_config: {ca_file: ca.pem, cert_file: prometheus.pem, key_file: prometheus-key.pem}

@@ -39,7 +39,7 @@ func TestWhyViewsAreLeft(t *testing.T) {
 			2: "replica 0 handed over at the end of its term",
 		}},
 		{"new n=4 term=3s overstay=0, load 0 every=500ms in=4500ms", map[int]string{
-			1: "replica 0 did not hand over at the end of its term: it is faulty, has a longer term, or runs release 0.4 or older",
+			1: "replica 0 did not hand over at the end of its term: it is faulty or has a longer term",
 		}},
 		{"new n=4 term=6s, submit 0 a, run in=3s, crash 2, restart 2, run in=5s", map[int]string{
 			0: "this replica handed over at the end of its term",

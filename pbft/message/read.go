@@ -17,10 +17,8 @@ type Read struct {
 	AtLeast Seq      // the replica waits for this block too, as far as it has accepted blocks
 	Queries [][]byte // from 1 to BundleMax
 
-	// Releases up to 0.7 drop a Read that has one of the following fields.
-
 	// Hashes asks for the hashes of long answers in place of their bodies (spec Q6). Such a Read may have no queries. The
-	// replica then abstains, which shows that it knows this field.
+	// replica then abstains, which a client of release 0.9 awaits before it asks for hashes.
 	Hashes bool
 	// Challenges asks the replica to sign its answers (spec Q7). It is empty, or has one for each of up to ChallengesMax queries.
 	Challenges [][32]byte

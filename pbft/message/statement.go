@@ -26,7 +26,7 @@ const (
 const statementAlone = 0x80
 
 // Statement is what a member tells the other members about itself. It travels as an operation under the member's key in
-// a session that no opening can create. Every release accepts such a request and treats its session as expired.
+// a session that no opening can create. Every replica accepts such a request and treats its session as expired.
 type Statement struct {
 	Kind  StatementKind
 	Level uint32 // that the member supports or confirms

@@ -102,7 +102,7 @@ type Status struct {
 	Epoch     Epoch
 	Entered   View
 	Target    View
-	Tip       Seq // all bodies up to here are held; up to release 0.4, the last accepted block
+	Tip       Seq // all bodies up to here are held
 	Certified Seq // highest prepare certificate of the current view
 	Decided   Seq
 	Stable    Seq

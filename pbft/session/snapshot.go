@@ -19,8 +19,7 @@ var (
 )
 
 // The first byte of a snapshot is its format. snapshotVersioned is followed by the application's version, which is not
-// 0. Releases without versions refuse that format, so their application never sees a state that it does not support
-// (spec X8). snapshotLevel is followed by any version and by the state that feature levels add. Once a change of
+// 0 (spec X8). snapshotLevel is followed by any version and by the state that feature levels add. Once a change of
 // members has been executed, snapshotMembers and the members precede all that (spec G4).
 const (
 	snapshotPlain     = 1

@@ -16,8 +16,8 @@ type Offer struct {
 	Alone  bool   // the member wants to upgrade even if other members do not support that version
 }
 
-// Awaited encodes the offer for Request.Awaited. An opening has no other use for that field, and releases without
-// versions set it to 0.
+// Awaited encodes the offer for Request.Awaited. An opening has no other use for that field, so the openings in
+// logs from before application versions have 0.
 func (o Offer) Awaited() uint64 {
 	v := uint64(o.Newest) << 1
 	if o.Alone && v > 0 {

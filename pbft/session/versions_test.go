@@ -117,7 +117,7 @@ func TestOfferOfFaultyMember(t *testing.T) {
 	require.Equal(t, uint64(0), insists(0).Awaited(), "an opening without versions is as it was before there were any")
 }
 
-// For compatibility with releases without versions, snapshots are unchanged while the version is 0, and digests never
+// So that stored snapshots from before versions stay valid, snapshots are unchanged while the version is 0, and digests never
 // depend on it (spec X8).
 func TestVersionZeroLeavesNoTrace(t *testing.T) {
 	old, c := newMemberTable(t, 1, 1, 1, 1), newMemberTable(t, 1, 1, 1, 1)

@@ -39,8 +39,8 @@ func (f *Fetcher) refuses(c *message.SnapshotCert, now clock.Instant) bool {
 	return now.Before(f.refusedUntil) && slices.Contains(f.refused, c.Root)
 }
 
-// checkpointQuestion returns the FETCH that asks for the certificate of a checkpoint. Every release answers it from its
-// log, with one header and that certificate.
+// checkpointQuestion returns the FETCH that asks for the certificate of a checkpoint. A member that has it only in its
+// log answers with one header and that certificate.
 func checkpointQuestion(seq message.Seq) *message.Fetch {
 	return &message.Fetch{From: message.Point{Seq: seq - 1}, Want: message.Point{Seq: seq}}
 }

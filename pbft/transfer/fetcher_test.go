@@ -42,19 +42,19 @@ func TestNobodyHasASnapshotYet(t *testing.T) {
 
 func TestNoDownloadWhileBlocksAreOffered(t *testing.T) {
 	for name, c := range map[string]struct {
-		first   [3]message.Seq // the first block of each source; 0 for a release that sends no HOLDS
+		first   [3]message.Seq // the first block of each source; 0 for one that sends no HOLDS
 		next    message.Seq
 		fetches bool
 	}{
-		"behind by one block":                        {[3]message.Seq{1, 1, 1}, 320 * interval, false},
-		"behind by one interval":                     {[3]message.Seq{1, 1, 1}, 319 * interval, false},
-		"behind by one log":                          {[3]message.Seq{1, 1, 1}, 1, false},
-		"the next block is the first one there":      {[3]message.Seq{50, 50, 50}, 50, false},
-		"the next block was just cut":                {[3]message.Seq{51, 51, 51}, 50, true},
-		"one member has the next block":              {[3]message.Seq{1, 51, 51}, 50, true},
-		"f+1 members have the block":                 {[3]message.Seq{1, 50, 51}, 50, false},
-		"members of 0.1 have all":                    {[3]message.Seq{0, 0, 51}, 50, false},
-		"one member of 0.1 may be faulty and silent": {[3]message.Seq{0, 51, 51}, 50, true},
+		"behind by one block":                    {[3]message.Seq{1, 1, 1}, 320 * interval, false},
+		"behind by one interval":                 {[3]message.Seq{1, 1, 1}, 319 * interval, false},
+		"behind by one log":                      {[3]message.Seq{1, 1, 1}, 1, false},
+		"the next block is the first one there":  {[3]message.Seq{50, 50, 50}, 50, false},
+		"the next block was just cut":            {[3]message.Seq{51, 51, 51}, 50, true},
+		"one member has the next block":          {[3]message.Seq{1, 51, 51}, 50, true},
+		"f+1 members have the block":             {[3]message.Seq{1, 50, 51}, 50, false},
+		"members without HOLDS have all":         {[3]message.Seq{0, 0, 51}, 50, false},
+		"one member without HOLDS may be faulty": {[3]message.Seq{0, 51, 51}, 50, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, _ := one(t, 2)

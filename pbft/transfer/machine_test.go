@@ -243,7 +243,7 @@ func TestLaggingMembersAllNeedASnapshot(t *testing.T) {
 	}
 }
 
-// Members that report the same certified snapshot get no more votes. Members of a release without HOLDS get a few votes
+// Members that report the same certified snapshot get no more votes. Members that send no HOLDS get a few votes
 // per minute.
 func TestMachinesAreQuiet(t *testing.T) {
 	c := newCrew(t, 4, 0)

@@ -210,7 +210,7 @@ func TestDownloadNeedsTheNewestEpoch(t *testing.T) {
 	j.hear(other, 13)
 	require.False(t, j.asks(600*second), "a third offers its root for another block")
 	j.hear(old, 13)
-	require.True(t, j.asks(3*second), "f+1 voters offer it, as those of release 0.3 do")
+	require.True(t, j.asks(3*second), "f+1 voters offer it before their epoch has certified it")
 
 	j = newJoiner(current)
 	j.hear(renewed, 11)

@@ -40,15 +40,15 @@ type request struct {
 }
 
 // Filler returns the only request of a filler block, which the primary must sign. No opening can create its session, so
-// every release executes it as "session expired" and it never reaches the application.
+// every replica executes it as "session expired" and it never reaches the application.
 func Filler(primary message.PublicKey) message.Request {
 	r := message.Statement{Number: 1}.Request(primary)
 	r.Op = nil // without an operation it is not a statement
 	return r
 }
 
-// requestRoot returns the root by which a FETCH-STATE asks for a new snapshot. No manifest has that digest, so earlier
-// releases answer that they do not have it. It depends on the recovery generation: a member that still runs the wrong
+// requestRoot returns the root by which a FETCH-STATE asks for a new snapshot. No manifest has that digest, so it
+// names no snapshot. It depends on the recovery generation: a member that still runs the wrong
 // application must not be made to compact the blocks that its fixed application will need (spec C6).
 func requestRoot(again uint64) message.Digest {
 	return sha256.Sum256(binary.BigEndian.AppendUint64([]byte("twothirds snapshot request\n"), again))

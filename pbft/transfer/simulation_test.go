@@ -73,7 +73,7 @@ func (h *held) part(part uint32) []byte {
 type source struct {
 	id     message.ReplicaID
 	server *transfer.Server
-	first  message.Seq // its first block; 0 for a release that sends no HOLDS
+	first  message.Seq // its first block; 0 if it sends no HOLDS
 	stable message.Seq
 	has    []*held // newest first
 	up     int     // counts link changes, so that messages in flight on an old link are lost; odd while the link is up

@@ -37,7 +37,7 @@ type partRequest struct {
 func (s *source) usable() bool { return s.linked && !s.faulty }
 
 // offersBlocks reports whether a source claims to have all blocks from first up to a stable checkpoint at or above
-// last. Replicas of 0.1 send no HOLDS and retain all blocks.
+// last. A replica sends no HOLDS while it has all blocks and no snapshots.
 func (s *source) offersBlocks(first, last message.Seq) bool {
 	return last <= s.stable && (s.holds == nil || s.holds.First <= first)
 }

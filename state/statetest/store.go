@@ -74,7 +74,7 @@ func (s *Store) check() {
 	}
 	switch v := s.replica.takeMistake(); {
 	case v == nil:
-	case s.replica.edition() == 0: // a test for release 0.6 may cause it on purpose
+	case s.replica.edition() == 0: // its tests may cause the mistake on purpose
 		s.t.Logf("warning: %s\n%s", v.what, storeprobe.Paragraph("", v.advice))
 	default:
 		s.t.Fatalf("%s\n%s", v.what, storeprobe.Paragraph("", v.advice))

@@ -26,7 +26,7 @@ import (
 // query has expired. These invariants hold:
 //
 //   - The nonces that one Client chooses increase, whatever its clock does.
-//   - An operation waits at most a second for the answer. Without one, as with older replicas, the clock alone decides.
+//   - An operation waits at most a second for the answer. Without one, the clock alone decides.
 //   - The client keeps the agreed time itself, and not its distance from the local clock. Such a distance would make queries
 //     valid for too long once the clock is corrected.
 

@@ -28,7 +28,7 @@
 // member, 16 KiB from a client.
 //
 // Urgent frames are a third class, whose headers begin with the bits 01. They are sent as such only to an end whose
-// certificate names the unit "urgent-slices". Releases up to 0.3, and links without TLS, get them as bulk frames.
+// certificate names the unit "urgent-slices". Any other end, as on a link without TLS, gets them as bulk frames.
 //
 // # Denial of service
 //
@@ -65,10 +65,9 @@
 //
 // A link to a member has a reading and a writing goroutine. A link to a client has only a reading one, and shares the
 // endpoint's writers. Buffers are borrowed for one read or write. A link with a client at either end uses TLS records
-// of 3 KiB, because crypto/tls never shrinks its own buffer. A client that sends larger records, as releases 0.1 and
-// 0.2 do, can make that buffer take up to 30 KB more. Frames belong to the Handler, and
-// are allocated one by one. On Windows, and over a connection that is not a *net.TCPConn, a link also keeps a read
-// buffer: 64 KiB between members, and 2 KiB otherwise.
+// of 3 KiB, because crypto/tls never shrinks its own buffer. A faulty client that sends larger records can make that
+// buffer take up to 30 KB more. Frames belong to the Handler, and are allocated one by one. On Windows, and over a
+// connection that is not a *net.TCPConn, a link also keeps a read buffer: 64 KiB between members, and 2 KiB otherwise.
 //
 // A write takes up to 64 KiB of each class from the queues. On Unix, Send itself writes a short frame to or from a
 // client, without waiting, unless the frame is part of a burst or the connection is not a *net.TCPConn.

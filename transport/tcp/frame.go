@@ -23,8 +23,7 @@ const (
 )
 
 // closeFrame returns the header that an end sends before it closes a connection for a known reason. No frame can have
-// this header, and its last byte is the Reason. It may be sent instead of the welcome. Release 0.1 rejects it as an
-// oversize frame, and also closes the connection.
+// this header, and its last byte is the Reason. It may be sent instead of the welcome.
 func closeFrame(why transport.Reason) []byte {
 	return binary.BigEndian.AppendUint32(nil, closeBits|uint32(why))
 }

@@ -25,8 +25,7 @@ import (
 // alpn is the application protocol. A peer that does not offer it is refused.
 const alpn = "twothirds/1"
 
-// urgentUnit in a certificate's subject says that this end reads the slices of urgent frames (spec P5). A further
-// application protocol would make release 0.3 overlook a member's pass.
+// urgentUnit in a certificate's subject says that this end reads the slices of urgent frames (spec P5).
 const urgentUnit = "urgent-slices"
 
 // readsUrgent reports whether the other end of an authenticated connection has shown urgentUnit.

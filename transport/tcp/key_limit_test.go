@@ -22,7 +22,7 @@ func TestLinkIsReplacedAtKeyLimit(t *testing.T) {
 			configs[i].Key, configs[i].Listener, configs[i].Handler = key, listen(t), func(_ transport.Peer, data []byte) { heard <- data[0] }
 			members[transporttest.PeerOf(key)] = configs[i].Listener.Addr().String()
 		}
-		configs[0].KeyBytesMax = 200 << 10 // the other end, an older release, knows no limit
+		configs[0].KeyBytesMax = 200 << 10 // the other end keeps the default
 		for i := range configs {
 			configs[i].Members = members
 			e, err := New(configs[i])

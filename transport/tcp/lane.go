@@ -92,7 +92,7 @@ func (a *pendingConn) acquire(ctx context.Context, semaphore chan<- struct{}) er
 
 // TLS reveals the dialler's key only at the end of a handshake, which is too late to choose a lane. So a member offers
 // a pass as a second application protocol in its first message. The pass consists of the member's key and its signature
-// over the key that it dials. A pass only selects a lane and authenticates nothing. Releases 0.1 and 0.2 ignore it.
+// over the key that it dials. A pass only selects a lane and authenticates nothing.
 const passPrefix = "twothirds/member/"
 
 // passOf returns the pass that the holder of key shows to a member.

@@ -15,7 +15,7 @@ import (
 // A client offers this by setting the class bit in its pings. An endpoint with more than relaxThreshold clients accepts
 // by setting the bit in its own pings. Each end lengthens its timeout when it reads such a ping, which is before the
 // other end begins to ping less often. Each end sends its first such ping even on a busy link, because the opposite
-// direction may be idle. Older releases ignore the bit and never set it.
+// direction may be idle.
 const (
 	relaxFactor    = 8
 	relaxThreshold = 256 // in clients

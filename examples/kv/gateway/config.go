@@ -56,7 +56,7 @@ type Config struct {
 	// Doer executes operations. The gateway does not close it.
 	Doer Doer
 	// Reader answers reads without ordering them, and is usually the same client as Doer. If it is nil, reads go to
-	// Doer, even if that has a Read method. For replicas of releases 0.1 and 0.2, the client needs a
+	// Doer, even if that has a Read method. For answers that are too long for a read, the client needs a
 	// client.Config.QueryOperation that returns its argument.
 	Reader Reader
 	// Timeout is the longest time from the arrival of a command to its reply. Many clients send a command again after a

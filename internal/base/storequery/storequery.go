@@ -3,7 +3,7 @@
 //
 // A signed query would not work, because it expires by the very clock that is in doubt. But an unsigned query could already
 // have a meaning in some application. These two therefore begin like signed queries, which the store intercepts from edition 1
-// on. Release 0.7 refuses them.
+// on.
 //
 // An application of edition 0 does see them, and may answer anything. A valid answer therefore repeats its query, and a client
 // ignores any other.

@@ -216,7 +216,7 @@ func (a *app) begin(b *pbft.Block) {
 	if a.process != nil && a.process.node.aborts.Swap(false) {
 		s.add(entry{Block: b.Seq, Mark: markWrong}) // no snapshot or checkpoint may have this half-executed state
 		a.aborted.Store(true)
-		abortBlock(b, errDatabase)
+		b.Abort(errDatabase)
 	}
 }
 

@@ -61,16 +61,16 @@ type node struct {
 	startedAgain uint64 // Config.Again of the last start that succeeded
 	accept       message.Seq
 
-	retired     bool          // it was removed and has stopped
-	held        bool          // the schedule keeps the replica down
-	notBefore   time.Time     // of the next start
-	stops       int           // since the last action that settled the cluster
-	lastError   error         // why it last stopped or refused to start
-	refusal     *restoreError // it waits for the operator's decision about snapshots that do not restore
-	emptied     bool          // its snapshots were removed after such a refusal
-	copied      bool          // it was given a copy of the accepted snapshot
-	wantsBackup bool          // it has asked for the backup on which the cluster was founded
-	first       message.Seq   // Status.Room.First when it last ran
+	retired     bool               // it was removed and has stopped
+	held        bool               // the schedule keeps the replica down
+	notBefore   time.Time          // of the next start
+	stops       int                // since the last action that settled the cluster
+	lastError   error              // why it last stopped or refused to start
+	refusal     *pbft.RestoreError // it waits for the operator's decision about snapshots that do not restore
+	emptied     bool               // its snapshots were removed after such a refusal
+	copied      bool               // it was given a copy of the accepted snapshot
+	wantsBackup bool               // it has asked for the backup on which the cluster was founded
+	first       message.Seq        // Status.Room.First when it last ran
 
 	base        message.Seq // the snapshot from which it began its generation
 	switchCrash bool        // it has crashed in a switch and has not started since
@@ -130,7 +130,10 @@ func (n *node) start() (*process, error) {
 		}
 	}
 	opts := wal.Options{SegmentBytes: c.config.Segment, FS: processFS{n.disk, p}}
-	configureRecovery(&cfg, &opts, scratch, n)
+	cfg.Scratch = scratch
+	cfg.AcceptSnapshot = n.accept
+	cfg.AcceptResults = n.results.accept
+	opts.SkipDamaged = true
 
 	log, err := wal.Open(logDir, opts)
 	if errors.Is(err, storage.ErrNotExist) && (n.bootstrap || n.learn) {

@@ -81,7 +81,7 @@ func (n *node) supervise() (*process, error) {
 
 // needsOperator reports whether an error of a start has a cause that no further start removes.
 func needsOperator(err error) bool {
-	return isDiscardState(err) || errors.Is(err, pbft.ErrConfig) || errors.Is(err, pbft.ErrApplicationAhead) || is[*restoreError](err) ||
+	return errors.Is(err, pbft.ErrDiscardState) || errors.Is(err, pbft.ErrConfig) || errors.Is(err, pbft.ErrApplicationAhead) || is[*pbft.RestoreError](err) ||
 		is[*pbft.VersionError](err) || is[*pbft.RewrittenError](err) || is[*core.DivergedError](err) || is[*core.ForgottenError](err)
 }
 
@@ -123,7 +123,7 @@ func (n *node) adviseOnDisk(p *process, err error) bool {
 			n.cluster.reach(reachOldSnapshot)
 		}
 		return true
-	case isStartAgain(err):
+	case errors.Is(err, pbft.ErrStartAgain):
 		n.cluster.reach(reachFallback)
 		return true
 	case errors.Is(err, syscall.ENOSPC):
@@ -178,14 +178,14 @@ func (n *node) adviseOnApplication(p *process, err error) bool {
 		return version.Version > p.app.program.version && version.Version <= c.version
 	case errors.Is(err, pbft.ErrConfig) && n.accept > 0:
 		return n.supplyAccepted()
-	case isDiscardState(err) && strings.Contains(err.Error(), "interrupted restore"):
+	case errors.Is(err, pbft.ErrDiscardState) && strings.Contains(err.Error(), "interrupted restore"):
 		return false // it must continue (spec K7)
-	case isDiscardState(err) && c.config.App == appStore && strings.Contains(err.Error(), "Config.Again was increased"):
+	case errors.Is(err, pbft.ErrDiscardState) && c.config.App == appStore && strings.Contains(err.Error(), "Config.Again was increased"):
 		return false // it must rebuild itself
-	case isDiscardState(err) && strings.Contains(err.Error(), "cannot be rebuilt"):
+	case errors.Is(err, pbft.ErrDiscardState) && strings.Contains(err.Error(), "cannot be rebuilt"):
 		n.database = &database{}
 		return n.logDamaged || n.snapshotsDamaged || n.amnesic || n.byzantine
-	case isDiscardState(err):
+	case errors.Is(err, pbft.ErrDiscardState):
 		c.reach(reachDiscard)
 		stored := n.database.state.seq
 		n.database = &database{}
@@ -278,7 +278,7 @@ func (n *node) resolveDisagreement(p *process, err error) bool {
 		n.recoverHistory(alone)
 	case keepsHistory(&c.config): // the operator reads the errors of the others first
 		return !alone && c.highestBase > 0
-	case isUnconfirmedSnapshot(err):
+	case errors.Is(err, pbft.ErrUnconfirmedSnapshot):
 		n.loseSnapshots()
 		n.removeSnapshots()
 		n.database = &database{}

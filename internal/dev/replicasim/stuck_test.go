@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"io"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -55,7 +57,9 @@ func TestTrialEndsInTime(t *testing.T) {
 	longtest.Slow(t)
 	runScript(t, stuckConfig(appSnapshotter), func(t *testing.T, c *cluster) {
 		misleadVoters(t, c, falseState)
-		require.True(t, c.await(5*time.Minute, func() bool { return c.count(func(n *node) bool { return isStartAgain(n.lastError) }) > 0 }))
+		require.True(t, c.await(5*time.Minute, func() bool {
+			return c.count(func(n *node) bool { return errors.Is(n.lastError, pbft.ErrStartAgain) }) > 0
+		}))
 	})
 }
 

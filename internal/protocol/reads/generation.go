@@ -16,8 +16,7 @@ type Generation struct {
 // GenerationBytes is the length of an encoded Generation.
 const GenerationBytes = 9
 
-// Encode returns the Reason of an EVENTS that is no refusal. Clients of release 0.4 ignore it there, whereas they
-// reject a message with a new field.
+// Encode returns the Reason of an EVENTS that is no refusal.
 func (g Generation) Encode() []byte {
 	b := make([]byte, GenerationBytes)
 	binary.BigEndian.PutUint64(b, g.Again)

@@ -26,7 +26,9 @@ func TestLiesAboutTheGeneration(t *testing.T) {
 		}
 	}
 	before, fixed := inGeneration(0, false, "a"), inGeneration(1, false, "b")
-	release04, upgraded, joined := events("a"), inGeneration(1, true, "a"), inGeneration(1, false, "a")
+	unstated := events("a")
+	upgraded := inGeneration(1, true, "a")
+	joined := inGeneration(1, false, "a")
 	first, second := Fetch{Pinned: true}, Fetch{Pinned: true, Again: 1}
 	type three = [3]message.Events
 	for name, tc := range map[string]struct {
@@ -44,8 +46,8 @@ func TestLiesAboutTheGeneration(t *testing.T) {
 		"none is fixed":      {second, three{before, before, before}, Open, "", []uint64{0}},
 		"from the beginning": {Fetch{}, three{fixed, fixed, fixed}, Confirmed, "b", []uint64{1}},
 		"last event":         {Fetch{Survey: true}, three{fixed, fixed, fixed}, Confirmed, "", []uint64{1}},
-		"release 0.4":        {Fetch{}, three{release04, release04, release04}, Confirmed, "a", []uint64{0}},
-		"downgrade":          {second, three{release04, release04, upgraded}, Confirmed, "a", []uint64{1}},
+		"none states one":    {Fetch{}, three{unstated, unstated, unstated}, Confirmed, "a", []uint64{0}},
+		"two state none":     {second, three{unstated, unstated, upgraded}, Confirmed, "a", []uint64{1}},
 		"legacy cursor":      {first, three{joined, upgraded, upgraded}, Confirmed, "a", []uint64{0, 1}},
 	} {
 		for _, lie := range lies {

@@ -39,7 +39,7 @@ func TestOldCursorPassesTheTurn(t *testing.T) {
 	}
 }
 
-// A member of release 0.4 and a faulty one match every generation that a gateway's users invent (spec W6).
+// Members that state no generation match every generation that a gateway's users invent (spec W6).
 func TestInventedGenerationsShareOneTurn(t *testing.T) {
 	r := newRig(t)
 	for i := range uint64(50) {

@@ -61,7 +61,7 @@ func TestAgain(t *testing.T) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		for _, key := range []string{"again", "upgrade_without_others"} {
-			require.NotContains(t, string(text), key, "release 0.1 does not know it")
+			require.NotContains(t, string(text), key, "a new file omits it")
 		}
 		require.NoError(t, os.WriteFile(path, append(text, "again = 1\n"...), 0o600))
 	}

@@ -28,7 +28,7 @@ func nodeWith(t *testing.T) (path string, set func(format string, args ...any)) 
 	path = filepath.Join(written(t), "replica0", "node.toml")
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.NotContains(t, string(text), "client", "releases 0.1 and 0.2 do not know these keys")
+	require.NotContains(t, string(text), "client", "a new file omits these keys")
 	text = bytes.Replace(text, []byte("listen ="), []byte("# listen ="), 1)
 	return path, func(format string, args ...any) {
 		require.NoError(t, os.WriteFile(path, fmt.Appendf(bytes.Clone(text), format+"\n", args...), 0o600))

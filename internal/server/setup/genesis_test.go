@@ -109,8 +109,8 @@ func TestFilesWrittenAgain(t *testing.T) {
 	}
 }
 
-// A new genesis.toml shows optional keys as comments with their defaults, so that older releases can read it. Setting
-// such a key, even to its default, changes the cluster id.
+// A new genesis.toml shows optional keys as comments with their defaults. Setting such a key, even to its default,
+// changes the cluster id.
 func TestGenesisSaysWhatIsAgreed(t *testing.T) {
 	path := filepath.Join(written(t), "genesis.toml")
 	silent, _, err := ReadGenesis(path)

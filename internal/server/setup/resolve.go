@@ -66,7 +66,7 @@ func (n *Node) merge(cfg *pbft.Config) {
 func (n *Node) trustsClock() bool {
 	for _, address := range n.Members {
 		if !configfile.Address(address).Loopback() {
-			return n.Settings.TrustClock || record.Enabled() // a harness cannot set the key, which older programs refuse
+			return n.Settings.TrustClock || record.Enabled() // a harness does not set the key in its replicas' files
 		}
 	}
 	return true

@@ -188,7 +188,7 @@ func (r *Restore) GenesisText(g *message.Genesis) (string, error) {
 	return string(text) + table, err
 }
 
-// originText returns the tables of an origin. The checksum is a comment, because release 0.3 rejects unknown keys.
+// originText returns the tables of an origin. The checksum is a comment, because it is no part of the genesis.
 func (r *Restore) originText(o *message.Origin) (string, error) {
 	table, err := encode(struct {
 		Origin *genesis.Origin `toml:"origin"`
@@ -250,6 +250,6 @@ func (n *Node) restoreInterrupted() bool {
 	if err != nil {
 		return true
 	}
-	owner, used := logstore.UsedBy(log.State) // release 0.7 starts regardless, and the command cannot be repeated then
+	owner, used := logstore.UsedBy(log.State) // release 0.7 may have voted with such a log, and the command cannot be repeated then
 	return !used || owner != n.Epochs.Cluster()
 }

@@ -16,7 +16,7 @@
 // # Invariants
 //
 //   - The successor's key has never had a vote in this cluster, as far as the known epochs show.
-//   - No replica starts while the record is unfinished. Older releases do not know the record, so the old key is also
+//   - No replica starts while the record is unfinished. In case the record is lost, the old key is also
 //     replaced before any file of the log moves.
 //   - The old key, state and log are kept, and the next run completes an interrupted one with the same decisions.
 //     TestKilledAtEachStep interrupts a run at each step.

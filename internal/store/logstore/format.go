@@ -120,8 +120,7 @@ type Owner struct {
 	Learner bool // it never votes (spec R4)
 }
 
-// The record of a learner has the byte roleLearner after the ownerSize bytes of a voter's. Releases that know no
-// learners take it for another replica's.
+// The record of a learner has the byte roleLearner after the ownerSize bytes of a voter's.
 const (
 	ownerSize   = 1 + 32 + 4
 	roleLearner = 1
@@ -147,8 +146,7 @@ func readOwner(b []byte) (*Owner, error) {
 	return &Owner{Version: b[0], Cluster: message.Digest(b[1:33]), Replica: message.ReplicaID(binary.BigEndian.Uint32(b[33:])), Learner: learner}, nil
 }
 
-// A hard state has stateSize bytes in epoch 0. In later epochs it has one more, so that releases 0.1 and 0.2 refuse the
-// log (spec G8).
+// A hard state has stateSize bytes in epoch 0. In later epochs it has one more (spec G8).
 const stateSize = 2*8 + 4*40 + 1
 
 // The flags of a hard state.

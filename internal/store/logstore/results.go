@@ -17,7 +17,7 @@ type Result []byte
 
 const (
 	resultBytesMax  = 32
-	resultPostponed = 0xff // occurs only from feature level 3 on, which release 0.4 does not execute
+	resultPostponed = 0xff // occurs only from feature level 3 on
 )
 
 func appendResult(b, result []byte) []byte {

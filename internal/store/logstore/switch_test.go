@@ -11,7 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/storage/memory"
 )
 
-// The mute view ends with its epoch. The next hard state has a length that releases 0.1 and 0.2 refuse (spec G8).
+// The mute view ends with its epoch. The next hard state is one byte longer (spec G8).
 func TestHardStateOfALaterEpoch(t *testing.T) {
 	log := memory.New()
 	s, err := Open(log, Config{Interval: 4, Bootstrap: true})

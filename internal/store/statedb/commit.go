@@ -31,7 +31,7 @@ func (d *DB) commitThreshold() int {
 
 // EndBlock records that the writes so far lead to the state after a block. The methods that commit, which are Digest,
 // Sync, Freeze and Close, must not be called between a write and the end of its block. If split is set, a long meta is
-// stored in pieces, which release 0.4 cannot read.
+// stored in pieces.
 func (d *DB) EndBlock(seq message.Seq, meta []byte, split bool) error {
 	d.Keep()
 	d.seq = seq

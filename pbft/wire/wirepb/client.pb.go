@@ -124,13 +124,12 @@ var xxx_messageInfo_Replies proto.InternalMessageInfo
 
 // Read asks a replica to answer queries without ordering them (Q1).
 type Read struct {
-	Epoch   uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Id      uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	Stale   bool   `protobuf:"varint,3,opt,name=stale,proto3" json:"stale,omitempty"`
-	AtLeast uint64 `protobuf:"varint,4,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	Cluster Digest `protobuf:"bytes,5,opt,name=cluster,proto3,customtype=Digest" json:"cluster"`
-	Queries Opaque `protobuf:"bytes,6,opt,name=queries,proto3,customtype=Opaque" json:"queries"`
-	// Releases up to 0.7 drop a Read that has one of the following fields.
+	Epoch      uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Id         uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Stale      bool   `protobuf:"varint,3,opt,name=stale,proto3" json:"stale,omitempty"`
+	AtLeast    uint64 `protobuf:"varint,4,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	Cluster    Digest `protobuf:"bytes,5,opt,name=cluster,proto3,customtype=Digest" json:"cluster"`
+	Queries    Opaque `protobuf:"bytes,6,opt,name=queries,proto3,customtype=Opaque" json:"queries"`
 	Hashes     bool   `protobuf:"varint,7,opt,name=hashes,proto3" json:"hashes,omitempty"`
 	Challenges []byte `protobuf:"bytes,8,opt,name=challenges,proto3" json:"challenges,omitempty"`
 	Topic      uint32 `protobuf:"varint,9,opt,name=topic,proto3" json:"topic,omitempty"`

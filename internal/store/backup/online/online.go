@@ -193,8 +193,8 @@ func (c *cluster) insist(ctx context.Context, query message.Message, take func(m
 	return err
 }
 
-// confirm fails unless a member shows a checkpoint certificate that matches a manifest (spec C7). Releases up to 0.5 send
-// it with its block.
+// confirm fails unless a member shows a checkpoint certificate that matches a manifest (spec C7). A member that has
+// the certificate only in its log sends it with its block.
 func (c *cluster) confirm(ctx context.Context, cert *message.SnapshotCert, m *snapshot.Manifest) error {
 	if cert.Root == c.Trust {
 		return nil

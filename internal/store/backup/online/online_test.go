@@ -30,7 +30,7 @@ type replicas struct {
 	*backuptest.Chain
 
 	// retired is the chain of the founders if their epoch has ended at block 20. With stale, only they have certified
-	// the snapshots, as in release 0.3.
+	// the snapshots.
 	retired       *backuptest.Chain
 	stale, strict bool
 	lagging       transport.Peer // does not claim to have executed anything

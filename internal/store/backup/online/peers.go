@@ -270,7 +270,7 @@ func (c *cluster) describe() string {
 		case !l.Connected:
 			state = fmt.Sprintf("is unreachable (%v)", cmp.Or(l.LastErr, errors.New("no connection")))
 		case p.report == nil:
-			state = "does not answer (releases 0.1 and 0.2 never do)"
+			state = "does not answer"
 		case !p.points:
 			state = "does not vote in this epoch"
 		}

@@ -9,8 +9,7 @@ import (
 )
 
 // CatchUp applies stored segments as far as the window allows, and pulls the following ranges (spec N9). It starts only
-// after a pull has become due, so the missing blocks are not in flight. Members that run release 0.1 or 0.2 ignore a
-// FETCH without a digest for blocks above their stable checkpoint, so such pulls time out.
+// after a pull has become due, so the missing blocks are not in flight.
 func (c *Puller) CatchUp(advance func()) {
 	a := &c.prefetch
 	if !a.active {

@@ -11,7 +11,7 @@ import (
 // of the term on round trips, so it pulls ranges of them in parallel, within the window of prefetching. No certificate
 // of a decision exists yet, so it first pulls the headers, which name the end of each range (spec N9).
 //
-// Ordinary pulls go on meanwhile, because members that run release 0.4 ignore a pull of such a range.
+// Ordinary pulls go on meanwhile, so the replica makes progress even if no range arrives.
 
 // inheritedEnd returns the last block that the next decision needs: the base, or a PC for this replica's NEW-VIEW.
 func (c *Puller) inheritedEnd() message.Point {

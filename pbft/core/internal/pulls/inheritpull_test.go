@@ -213,8 +213,8 @@ func TestRangesOfAReportedCert(t *testing.T) {
 	require.Zero(t, h.host.Kernel.Footprint().Loose)
 }
 
-// Spec V3, N9: a member of release 0.4 ignores pulls of ranges. Each of its ordinary answers must then be progress.
-func TestReportedCertOfAnOlderRelease(t *testing.T) {
+// Spec V3, N9: if a member ignores pulls of ranges, each of its ordinary answers must be progress.
+func TestReportedCertWithoutRanges(t *testing.T) {
 	h := newHeir(t, 10, 3)
 	h.holder.cfg.AnswerBytes = 1
 	h.lead()
