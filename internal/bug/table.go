@@ -463,7 +463,6 @@ var all = []Bug{
 	{ID: "M619", Class: Medium, Layer: Reads, Rule: "Q6", What: "a confirmed hash stands for the first body that has arrived"},
 	{ID: "M620", Class: Medium, Layer: Reads, Rule: "Q6", What: "a member that withholds the body remains the only one that is asked for it"},
 	{ID: "M621", Class: Medium, Layer: Reads, Rule: "Q6", What: "the spares are never asked"},
-	{ID: "M622", Class: Medium, Layer: Reads, Rule: "Q6", What: "a replica of an older release is asked for hashes"},
 	{ID: "M623", Class: Medium, Layer: Reads, Rule: "Q7", What: "only the first signature of a member's answers is verified"},
 	{ID: "M624", Class: Medium, Layer: Reads, Rule: "W9", What: "f+1 signatures prove the position of the events"},
 	{ID: "M625", Class: Medium, Layer: Message, Rule: "Q7", What: "a replica signs its answer to a stale read"},

@@ -43,8 +43,8 @@
 // The first spare sends bodies too. A member whose place a spare has taken moves to the end of the ranking. One such round in
 // 128 goes to the spares at once, so that a slow member loses its place to a faster one.
 //
-// Older releases drop a READ that asks for hashes. After its first long answer, a client therefore sends such a READ without
-// queries on each link. Unless a read is certified, it asks a member for hashes only if that member has responded.
+// Unless a read is certified, a client asks for hashes only after its first long answer. Until then all members get the same
+// READ, which is encoded once.
 //
 // # Certified reads (Q7, certified.go)
 //

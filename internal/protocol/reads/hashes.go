@@ -58,28 +58,6 @@ func (x *Read) whole(answer []byte) []byte {
 	return nil
 }
 
-// support is what the client knows of whether the process behind a member's link understands Read.Hashes.
-type support struct {
-	asked, known bool
-	id           uint64 // of the question
-}
-
-// askSupport sends a READ without queries on each link that has not had one. Older releases drop it.
-func (r *Reader) askSupport(out *Output) {
-	if !r.hadLong || !slices.ContainsFunc(r.reports, func(m report) bool { return !m.hashes.asked }) {
-		return
-	}
-	m := &message.Read{Cluster: r.cfg.Cluster, Epoch: r.members.Epoch(), ID: r.newID(), Hashes: true}
-	to := make([]bool, len(r.reports))
-	for i := range r.reports {
-		if s := &r.reports[i].hashes; !s.asked {
-			to[i] = true
-			*s = support{asked: true, id: m.ID}
-		}
-	}
-	out.Send = append(out.Send, Parcel{Read: m, To: to})
-}
-
 // newRanking begins at a member that depends on the client, so that all members send bodies to some clients.
 func newRanking(members int, seed uint64) []int {
 	ranking := make([]int, members)
@@ -115,8 +93,8 @@ func (r *Reader) assignRoles(b *batch) {
 
 // sendsBodies reports whether a member is asked for whole answers. The first spare is, because it may have to replace the sender.
 func (r *Reader) sendsBodies(b *batch, member int) bool {
-	understands := r.reports[member].hashes.known || b.certified()
-	return !understands || b.allBodies || member == b.sender || len(b.spares) > 0 && member == b.spares[0]
+	hashing := r.hadLong || b.certified()
+	return !hashing || b.allBodies || member == b.sender || len(b.spares) > 0 && member == b.spares[0]
 }
 
 // appendParcels sends m to the members that send bodies, and a copy that asks for hashes to the others.

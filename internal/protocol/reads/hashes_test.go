@@ -143,24 +143,31 @@ func TestSlowMemberLosesARace(t *testing.T) {
 	}
 }
 
-// A replica of release 0.7 gets only one READ on each link that it does not understand, also after a downgrade (spec Q6).
-func TestOlderMembersSendBodies(t *testing.T) {
-	l := newLibrary(t, 4, 25_000)
-	l.read(t, 3)
-	dropped := 0
+// A client that has had only short answers sends one READ to all. From its first long answer on, it asks for hashes, also on new
+// links (spec Q6).
+func TestHashesAreAskedForAfterALongAnswer(t *testing.T) {
+	l := newLibrary(t, 4, shortBytes-1)
+	forHashes := 0
 	for member := range 4 {
-		l.LinkUp(member)
 		l.faults[member] = func(m *message.Read, answer []byte) []byte {
 			if m.Hashes {
-				dropped++
-				return nil
+				forHashes++
 			}
 			return answer
 		}
 	}
 
-	require.Empty(t, l.read(t, 100))
-	require.Equal(t, 4, dropped)
+	l.read(t, 3)
+	l.page = Encode(make([]byte, shortBytes), nil)
+	l.read(t, 1)
+	require.Zero(t, forHashes)
+
+	for member := range 4 {
+		l.LinkUp(member)
+	}
+	l.read(t, 1)
+	require.Equal(t, 3, forHashes)
+	require.Equal(t, 1, l.bodies)
 }
 
 // Members whose queues vary seldom have the spares asked, and the longer wait ends with the load (spec Q6).
@@ -224,16 +231,16 @@ func TestSenderIsDemotedOnlyForAMissingBody(t *testing.T) {
 	}
 }
 
-// After one long answer, each new link is asked whether it supports hashes, even if short answers have followed (spec Q6).
+// After one long answer, a client asks for hashes even if short answers have followed (spec Q6).
 func TestLongAnswerIsRemembered(t *testing.T) {
 	l := newLibrary(t, 4, shortBytes)
 	l.read(t, 1)
 	l.page = Encode(nil, nil)
 	l.read(t, 1)
 
-	l.LinkUp(0)
+	l.submit(Read{})
 
 	sent := l.Output(l.now).Send
-	require.Len(t, sent, 1)
-	require.True(t, sent[0].Read.Hashes)
+	require.Len(t, sent, 2)
+	require.True(t, sent[1].Read.Hashes)
 }

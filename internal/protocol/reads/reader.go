@@ -61,7 +61,6 @@ type Reader struct {
 type report struct {
 	executed message.Seq
 	orders   bool
-	hashes   support
 }
 
 // The lanes. Reads that need a quorum or signatures must not hold up the others.
@@ -242,9 +241,6 @@ func (r *Reader) SetMembers(members *message.Members) {
 func (r *Reader) Hear(member int, m *message.Answers, now clock.Instant) {
 	report := &r.reports[member]
 	report.executed, report.orders = max(report.executed, m.Seq), m.Ordered
-	if report.hashes.asked && m.ID == report.hashes.id {
-		report.hashes.known = true
-	}
 	b := r.awaiting(member, m)
 	if b == nil {
 		return
@@ -326,7 +322,6 @@ func (r *Reader) accept(x *Read, answer []byte) {
 
 // LinkUp records that the link to a member has come up. Messages on earlier links are lost.
 func (r *Reader) LinkUp(member int) {
-	r.reports[member].hashes = support{}
 	for i := range r.lanes {
 		for _, b := range r.lanes[i].batches {
 			if b.awaits[member] && !b.ordered && !slices.Contains(b.unsent, member) {

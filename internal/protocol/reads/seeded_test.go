@@ -23,5 +23,5 @@ func TestSeededBugs(t *testing.T) {
 		"M308": "TestAbstainerIsAskedAgain",
 		"M309": "TestAbstention",
 		"M526": "TestWatchesAreBounded",
-	}, "M619", "M620", "M621", "M622", "M623", "M624") // adversary/sim finds these
+	}, "M619", "M620", "M621", "M623", "M624") // adversary/sim finds these
 }
