@@ -92,7 +92,8 @@ func TestRunRefusesSettings(t *testing.T) {
 	}
 }
 
-func TestHoldLevelAfterTheSwitch(t *testing.T) {
+// A chain whose genesis does not select turns switches to them by itself, and replays both parts of its history.
+func TestChainWithoutTurnsSwitches(t *testing.T) {
 	cluster := newNet(t, 1)
 	text, err := os.ReadFile(cluster.Genesis())
 	require.NoError(t, err)
@@ -105,8 +106,12 @@ func TestHoldLevelAfterTheSwitch(t *testing.T) {
 	}, 2*time.Minute, 10*time.Millisecond)
 	require.NoError(t, r.stop())
 
-	held := abci.Config{Application: new(types.BaseApplication), Dir: t.TempDir(), Engine: pbft.Config{HoldLevel: true}}
-	require.ErrorContains(t, firstError(patient(t), cluster, held), "remove hold_level")
+	r = start(t, cluster, 0, abci.Config{Application: new(types.BaseApplication), Dir: t.TempDir()})
+	require.NotNil(t, r.Node, r.err)
+	require.Eventually(t, func() bool {
+		_, err := r.Submit(patient(t), make([]byte, 301<<10))
+		return err == nil
+	}, 2*time.Minute, 10*time.Millisecond)
 }
 
 func TestValidate(t *testing.T) {

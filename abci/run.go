@@ -149,7 +149,7 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
 		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck, MinInterval: cfg.MinInterval},
 	}}
-	x.adapter.Again, x.adapter.HoldVersion = max(cfg.Engine.Again, files.Again), cfg.Engine.HoldLevel || files.HoldLevel
+	x.adapter.Again = max(cfg.Engine.Again, files.Again)
 	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)
 	return x, nil
 }
@@ -183,8 +183,6 @@ func (x *runner) closeNode() error {
 func (x *runner) explain(err error) error {
 	switch {
 	case errors.As(err, new(*chain.DiscardError)):
-	case x.adapter.HoldVersion && errors.As(err, new(*pbft.VersionError)):
-		return fmt.Errorf("%w\nThe chain has already switched to turns, so remove hold_level from node.toml", err)
 	case errors.Is(err, pbft.ErrDiscardState), errors.Is(err, pbft.ErrApplicationAhead):
 		return fmt.Errorf("%w\nThe application's state consists of its own data and the journal %v", err, x.adapter.Journal)
 	case errors.As(err, new(*core.DivergedError)), errors.As(err, new(*core.NondeterministicError)):

@@ -215,7 +215,7 @@ func TestErrorHasEachCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		once := changing(correct(newHistory(1)), 1, silent) // if all refuse, nobody is asked again
 		err := cluster{once, always(nil, client.ErrKeyNotAllowed), always(nil, client.ErrNoQuery)}.fetch(t, newHistory(1, 1), memory.New())
-		require.Regexp(t, `heights 1 to 2 \(replica 1: "its journal has the heights 1 to 1"; replica 2: its client_keys.*; replica 3: it runs release 0.3`, err.Error())
+		require.Regexp(t, `heights 1 to 2 \(replica 1: "its journal has the heights 1 to 1"; replica 2: its client_keys.*; replica 3: it has no snapshot interval`, err.Error())
 		require.ErrorContains(t, err, crypto.FormatPublic(clientKey))
 	})
 }

@@ -219,7 +219,7 @@ func (l *link) ask(peer message.ReplicaID) ([]byte, error) {
 	case errors.Is(err, client.ErrKeyNotAllowed):
 		err = fmt.Errorf("its client_keys or client_keys_dir lacks the key %s", crypto.FormatPublic(l.key))
 	case errors.Is(err, client.ErrNoQuery):
-		err = errors.New("it runs release 0.3, or has no snapshot interval")
+		err = errors.New("it has no snapshot interval")
 	case errors.Is(err, client.ErrQuery): // the text is the peer's
 		err = fmt.Errorf("%.200q", strings.TrimPrefix(err.Error(), client.ErrQuery.Error()+": "))
 	case errors.Is(err, context.DeadlineExceeded):

@@ -41,8 +41,6 @@ type Config struct {
 	SnapshotInterval int64
 	// Again is the engine's recovery generation.
 	Again uint64
-	// HoldVersion keeps a chain of release 0.3 from switching to turns.
-	HoldVersion bool
 	// Peers has the heights between the journal and a snapshot. Without it, Snapshotting.Query must not be called.
 	Peers Peers
 	// AroundCommit lets the mempool pause while a new height is committed. It must call commit and return its error.
@@ -70,7 +68,7 @@ type Machine struct {
 	seq      message.Seq // the last block
 	state    State
 	clock    *agreed.Time
-	turns    *turns.Schedule // nil while the chain has the rules of release 0.3
+	turns    *turns.Schedule // nil while the chain takes no turns
 	stray    turns.Schedule  // collects reports while turns is nil; it is not replicated
 	own      Own
 	previous message.Digest // of the state before the last proposal, or zero after a start
@@ -110,13 +108,10 @@ func Open(cfg Config) (*Machine, error) {
 		return nil, err
 	}
 	m := &Machine{cfg: cfg, clock: clock, cluster: cluster, generation: generation(cluster, cfg.Again), ledger: newLedger()}
-	if limit := cfg.Cluster.Limits().OpBytes; limit < turns.ReportBytes {
-		m.cfg.HoldVersion = true
-		if cfg.Genesis.Turns {
-			return nil, fmt.Errorf("op_bytes in genesis.toml is %d, but turns need at least %d; create a cluster with a larger value", limit, turns.ReportBytes)
-		}
-	}
 	if cfg.Genesis.Turns {
+		if !m.fitsTurns() {
+			return nil, fmt.Errorf("op_bytes in genesis.toml is %d, but turns need at least %d; create a cluster with a larger value", cfg.Cluster.Limits().OpBytes, turns.ReportBytes)
+		}
 		m.turns = new(turns.Schedule)
 	}
 	replace(&m.confirmed, View{})

@@ -20,8 +20,8 @@ const (
 // application use for their results.
 const TxsMax = 1 << 14
 
-// Proposal is what a validator wants to become the next height. Its encoding is an operation by the rules of release
-// 0.3, and is otherwise carried by turns.Part.
+// Proposal is what a validator wants to become the next height. Its encoding is carried by turns.Part, or is
+// an operation of its own on a chain that takes no turns.
 type Proposal struct {
 	// Only, unless it is 0, is the only height that the proposal may become. Validators set it in the empty proposals
 	// of an idle chain, so that they make one height together. Turns ignore it.
@@ -79,7 +79,7 @@ func parseSignature(op []byte) (sig []byte, ok bool) {
 	return op[1:], true
 }
 
-// Verdict says what became of a proposal. By the rules of release 0.3, it is the first byte of the operation's result.
+// Verdict says what became of a proposal. On a chain that takes no turns, it is the first byte of the operation's result.
 type Verdict byte
 
 // The verdicts.

@@ -18,11 +18,14 @@ const turnsVersion = 1
 
 // Versions implements pbft.Versioned.
 func (m *Machine) Versions() (oldest, newest uint32) {
-	if m.cfg.HoldVersion && !m.View().TakesTurns {
+	if !m.fitsTurns() {
 		return 0, 0
 	}
 	return 0, turnsVersion
 }
+
+// fitsTurns reports whether an operation can hold a report. Otherwise the chain never switches to turns.
+func (m *Machine) fitsTurns() bool { return m.cfg.Cluster.Limits().OpBytes >= turns.ReportBytes }
 
 // TwothirdsKeepsVersions tells package pbft that every release can execute block 1.
 func (*Machine) TwothirdsKeepsVersions() {}

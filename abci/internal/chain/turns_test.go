@@ -142,15 +142,24 @@ func TestCorrectedApplicationGetsAllProposals(t *testing.T) {
 
 func TestVersionSwitchesToTurns(t *testing.T) {
 	r := newRig(t)
-	r.cfg.HoldVersion = true
 	_, newest := r.open().heights("a").Versions()
-	require.Zero(t, newest)
-	r.version = 1 // the others have gone on without it
+	require.EqualValues(t, 1, newest)
+	require.False(t, r.View().TakesTurns)
+	r.version = 1
 	r.block(proposal(0, "late"))
 	r.begin().use("b").checkpoint()
 	require.EqualValues(t, 2, r.Confirmed().Height)
-	_, newest = r.open().Versions()
-	require.EqualValues(t, 1, newest)
+	require.True(t, r.open().View().TakesTurns)
+}
+
+// A chain whose operations cannot hold a report would halt after the switch.
+func TestShortOperationsPreventTheSwitch(t *testing.T) {
+	for opBytes, want := range map[int]uint32{turns.ReportBytes - 1: 0, turns.ReportBytes: 1} {
+		r := newRig(t)
+		r.cfg.Cluster.OpBytes = opBytes
+		_, newest := r.open().Versions()
+		require.Equal(t, want, newest)
+	}
 }
 
 // The snapshot is made between the parts of a proposal.

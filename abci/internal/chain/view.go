@@ -17,8 +17,8 @@ type View struct {
 	// Outdated is closed once there is a newer view.
 	Outdated chan struct{}
 
-	// TakesTurns is false on a chain of release 0.3 until its application version switches. The fields below are zero
-	// until then.
+	// TakesTurns is false on a chain whose genesis does not select turns, until its application version switches. The
+	// fields below are zero until then.
 	TakesTurns bool
 	Turns      *turns.Schedule
 	Report     turns.Report // has the fields that describe the state, if there is one

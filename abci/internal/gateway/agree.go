@@ -204,7 +204,7 @@ func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.
 	var r *refusal
 	if errors.Is(err, errTooLarge) {
 		r = &refusal{rpc.CodeFailed, fmt.Sprintf("the answer is too large for the gateway, which takes %d bytes and %d JSON values; ask a replica", replyBytesMax, valuesMax)}
-	} else if t.patient || !errors.As(err, &r) || !t.counts(r) {
+	} else if t.patient || !errors.As(err, &r) || r.code != rpc.CodeFailed {
 		return false
 	}
 	t.refused[from] = true
@@ -215,11 +215,6 @@ func (t *tally[T]) addError(from message.ReplicaID, err error, members *message.
 	}
 	others := members.Quorums().Total() - t.refused.power(members)
 	return (t.same || t.uneven && t.err != nil) && t.best == nil && others < members.Quorums().Weak()
-}
-
-// counts reports whether a refusal is a replica's answer. For release 0.6, a search by events has invalid parameters.
-func (t *tally[T]) counts(r *refusal) bool {
-	return r.code == rpc.CodeFailed || t.uneven && r.code != rpc.CodeUnavailable
 }
 
 func (t *tally[T]) outcome() (*T, error) {

@@ -92,7 +92,7 @@ func inCluster(t *testing.T, test func(c *mockCluster), prepare ...func(c *mockC
 		replicas, err := newReplicas(map[message.ReplicaID]string{0: "r0", 1: "r1", 2: "r2", 3: "r3"})
 		require.NoError(t, err)
 		for id := range message.ReplicaID(4) {
-			m := &mock{c: c, listener: rpctest.Listen(), is: behavior{key: byte(id + 1), log: "log", event: "event", dislikes: "invalid", delay: time.Millisecond}}
+			m := &mock{c: c, listener: rpctest.Listen(), is: behavior{key: byte(id + 1), cluster: "original", log: "log", event: "event", dislikes: "invalid", delay: time.Millisecond}}
 			m.server, c.mocks = rpc.Serve(m.listener, m, 0, quiet), append(c.mocks, m)
 			t.Cleanup(m.server.Close)
 			replicas[id].http.Transport.(*http.Transport).DialContext = m.listener.Dial

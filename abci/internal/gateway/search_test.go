@@ -23,8 +23,8 @@ func searcher(kind string) func(rpc.Read) (any, error) {
 		switch {
 		case kind == "omits":
 			return json.RawMessage(`{"history":"partial"}`), nil
-		case kind == "0.6":
-			return nil, rpc.Errorf(-32602, "events are not indexed")
+		case kind == "off":
+			return nil, errors.New("events are not indexed")
 		case strings.HasPrefix(kind, "from"):
 			return nil, errors.New("indexed " + kind)
 		case kind == "lags" && time.Since(began) < 3*time.Second:
@@ -39,11 +39,11 @@ func TestSearchGivesTheWholeHistoryOrAnError(t *testing.T) {
 	for kinds, want := range map[string]string{
 		"omits from5 whole whole": `"history":"through 1"`,
 		"from5 from5 whole whole": `"history":"through 1"`,
-		"0.6 0.6 whole lags":      `"history":"through 1"`,
+		"off off whole lags":      `"history":"through 1"`,
 		"omits lags lags lags":    `"history":"through 1"`,
 		"omits from5 from5 whole": `"data":"indexed from5"`,
 		"omits from5 from6 from7": "indexed from7",
-		"omits 0.6 0.6 0.6":       `"data":"events are not indexed"`,
+		"omits off off off":       `"data":"events are not indexed"`,
 	} {
 		inCluster(t, func(c *mockCluster) {
 			c.execute("a")

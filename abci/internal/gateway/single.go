@@ -16,7 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/rpc"
 )
 
-// sendToOne serves a chain of release 0.3 that does not take turns yet. There, a transaction that two validators hold
+// sendToOne serves a chain that does not take turns yet. There, a transaction that two validators hold
 // is executed twice, so it goes to another validator only if the previous one has certainly not taken it.
 func (g *gateway) sendToOne(ctx context.Context, tx types.Tx) error {
 	request, said := encode("broadcast_tx_sync", args{"tx": listed([]byte(tx)), rpc.MinHeight: g.floor.Load()}), make(verdicts)

@@ -100,7 +100,7 @@ func (s *replicaState) note(status *rpc.Status, id message.ReplicaID, clusterID 
 	key, _ := status.ValidatorInfo.PubKey.(ed25519.PubKey)
 	s.key, s.height, s.held = message.PublicKey{}, status.SyncInfo.LatestBlockHeight, status.Adapter.ProposalsHeld != ""
 	s.turns, s.behind = status.Adapter.TakesTurns, status.SyncInfo.CatchingUp
-	if named := status.Adapter.Cluster; named != "" && named != clusterID {
+	if status.Adapter.Cluster != clusterID {
 		return errOtherCluster // without a key, it is no voter
 	}
 	copy(s.key[:], key)

@@ -9,7 +9,7 @@ import (
 )
 
 // A height whose results the journal lacks is a gap. The current span begins after the last gap, and each earlier span
-// has a record of its own. Release 0.7 neither reads nor writes those records, so it never answers across a gap either.
+// has a record of its own.
 
 func earlierKey(last int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kindEarlier}, uint64(last))

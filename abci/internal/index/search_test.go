@@ -329,5 +329,5 @@ func TestGapsHideNoOtherHeights(t *testing.T) {
 		}
 	}
 	require.Contains(t, r.find(toAda, 1, 9), "the heights 2 to 3")
-	require.EqualValues(t, 8, r.Span().First, "release 0.7 takes this span for complete")
+	require.EqualValues(t, 8, r.Span().First, "the current span begins after the last gap")
 }

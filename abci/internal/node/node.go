@@ -43,7 +43,6 @@ type Config struct {
 
 	SnapshotInterval int64         // see chain.Config
 	Again            uint64        // see chain.Config
-	HoldVersion      bool          // see chain.Config
 	EmptyInterval    time.Duration // see mempool.Proposer
 	NoIndex          bool          // turns off the index of transactions
 	Mempool          mempool.Config
@@ -103,7 +102,7 @@ func Open(cfg Config) (*Node, error) {
 	n.peers = newPeers(n)
 	n.index = newIndex(n)
 	n.machine, err = chain.Open(chain.Config{
-		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, HoldVersion: cfg.HoldVersion, Peers: n.peers,
+		App: cfg.App, Journal: j, Genesis: cfg.Genesis, Cluster: cfg.Cluster, Logger: cfg.Logger, Self: cfg.Key.Public(), Again: cfg.Again, Peers: n.peers,
 		SnapshotInterval: cfg.SnapshotInterval, AroundCommit: n.pool.AroundCommit, OnSignature: n.follower.collect, Stopped: n.ctx.Done(),
 	})
 	if err != nil {

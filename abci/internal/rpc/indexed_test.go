@@ -18,7 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-// A replica without the index leaves its files as release 0.6 does.
+// A replica without the index leaves its files as they are.
 func TestIndexGoesWithTheJournal(t *testing.T) {
 	longtest.Slow(t)
 	t.Parallel()

@@ -50,7 +50,7 @@ type AdapterStatus struct {
 	VotersDiffer  string `json:"voters_differ"`  // how the engine's voters differ from the validators
 	MempoolTxs    int    `json:"mempool_txs"`
 	TakesTurns    bool   `json:"takes_turns,omitempty"`
-	Cluster       string `json:"cluster,omitempty"` // its id in hex, which a restore changes; release 0.4 does not report it
+	Cluster       string `json:"cluster,omitempty"` // its id in hex, which a restore changes
 
 	// These are the heights that the index has after its last gap. They are 0 without an index.
 	IndexedFrom    int64 `json:"indexed_from,omitempty"`

@@ -31,7 +31,7 @@ type search struct {
 	prove, descending bool
 }
 
-// bindSearch answers a search by hash with the route tx, which the replicas of all releases have.
+// bindSearch answers a search by hash with the route tx, which a replica also serves without an index.
 func bindSearch(p *params) action {
 	var s search
 	c := parseRead(p, Committed, func(p *params) answer {

@@ -39,7 +39,7 @@ type settings struct {
 	emptyInterval time.Duration
 	minInterval   time.Duration
 	unpaced       int           // so many machines, from the first on, ignore minInterval
-	unlimited     int           // so many machines, from the first on, admit as many requests as release 0.6
+	unlimited     int           // so many machines, from the first on, neither limit nor price requests
 	listDelay     time.Duration // until the application lists a snapshot
 	writeDelay    time.Duration // until the engine writes one
 	changes       bool          // the validators change

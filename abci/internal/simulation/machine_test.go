@@ -141,7 +141,7 @@ func (p *process) open() (err error) {
 	}
 	p.node, err = node.Open(node.Config{
 		App: appconn.InProcess(processApp{p.recorder, p}), Journal: processJournal{p}, Genesis: genesis, Cluster: c.genesis, Key: p.key, Mempool: pool,
-		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial, HoldVersion: !p.upgraded,
+		SnapshotInterval: c.snapshotEvery, EmptyInterval: c.emptyInterval, Wall: wall{}, Logger: log, Dial: p.dial,
 		Reconfigure: func(ctx context.Context, r *pbft.Replica, change *message.Change) error {
 			return c.reconfigure(ctx, 100+p.id, r, change)
 		},

@@ -2,16 +2,23 @@ package simulation
 
 import "slices"
 
-// The rules of a chain. A replica that holds its application version stands for one of release 0.3, whose real binary
-// runs in .ci/released.
+// The rules of a chain.
 const (
 	fromGenesis = "turns from the genesis on"
-	oldRules    = "the rules of release 0.3"
+	oldRules    = "no turns"
 	upgraded    = "a switch to turns"
 	forced      = "a switch to turns beside a validator that refuses"
 )
 
-// upgrade restarts a machine with this release, if the chain is to switch and the machine does not refuse.
+// Versions lets a machine refuse turns until it is upgraded, so that a run can write and replay a history without them.
+func (w watched) Versions() (oldest, newest uint32) {
+	if !w.p.upgraded && !w.View().TakesTurns {
+		return 0, 0
+	}
+	return w.Machine.Versions()
+}
+
+// upgrade restarts a machine so that it supports turns, if the chain is to switch and the machine does not refuse.
 func (c *cluster) upgrade(m *machine) {
 	if !m.upgraded && (c.rules == upgraded || c.rules == forced && (m.id != faulty || c.takesTurns())) {
 		m.down(0)
