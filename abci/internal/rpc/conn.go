@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"net"
 	"sync"
@@ -20,17 +19,15 @@ const (
 
 	// lineBytes is about the memory that a line of a header takes beyond its text.
 	lineBytes = 128
-	// headerLinesMax bounds the lines of a header, because Go 1.26 bounds only its bytes. A longer header gets status
-	// 400. The limit leaves room for the 4 KiB of a body that net/http may read together with the header.
-	headerLinesMax = 8192
+	// headerLinesMax bounds the lines of a header. net/http answers a longer one with status 431.
+	headerLinesMax = 500
 	// requestBytesMax is the share of a request with a large header, until its size is known.
 	requestBytesMax = headerBytesMax + headerLinesMax*lineBytes + BodyBytesMax
 )
 
 var (
-	errHeaderLines = errors.New("the header has too many lines")
-	errBodySize    = Errorf(codeRequest, "the request is larger than %d bytes", BodyBytesMax)
-	errNoMemory    = Errorf(CodeUnavailable, "the server's memory for large requests and replies is in use; try again later")
+	errBodySize = Errorf(codeRequest, "the request is larger than %d bytes", BodyBytesMax)
+	errNoMemory = Errorf(CodeUnavailable, "the server's memory for large requests and replies is in use; try again later")
 )
 
 // listener returns connections of type *conn, and has what they share.
@@ -81,10 +78,10 @@ type conn struct {
 
 	// Only the goroutine that serves the connection uses the fields below, except that net/http's background read gets
 	// as far as inHeader.
-	inHeader      atomic.Bool
-	header, lines int  // the memory and the lines of the last header
-	hijacked      bool // it is a WebSocket
-	large         bool // the connection may have a share of the memory
+	inHeader atomic.Bool
+	header   int  // the memory of the last header
+	hijacked bool // it is a WebSocket
+	large    bool // the connection may have a share of the memory
 }
 
 // connKey is the key of the *conn in a request's context.
@@ -121,7 +118,8 @@ func (c *conn) finish() {
 		c.shared.requests.release(c)
 		c.shared.replies.release(c)
 	}
-	c.header, c.lines, c.large = 0, 0, false
+	c.header = 0
+	c.large = false
 }
 
 // leave gives back everything, once the connection is no longer served.
@@ -161,11 +159,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	if !c.inHeader.Load() {
 		return n, err
 	}
-	lines := bytes.Count(b[:n], []byte("\n"))
-	switch c.header, c.lines = c.header+n+lines*lineBytes, c.lines+lines; {
-	case c.lines > headerLinesMax:
-		return 0, errHeaderLines
-	case c.header > smallBytes && !c.large && !c.holdRequest(requestBytesMax):
+	c.header += n + bytes.Count(b[:n], []byte("\n"))*lineBytes
+	if c.header > smallBytes && !c.large && !c.holdRequest(requestBytesMax) {
 		c.interrupt()
 		return 0, errNoMemory
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -278,15 +277,15 @@ func TestHeaderLimit(t *testing.T) {
 	})
 }
 
-// manyLines is a number of header lines that every release of net/http accepts. Go 1.27 refuses more than 500.
-const manyLines = 400
+// manyLines is a number of header lines that leaves room for those of the client.
+const manyLines = headerLinesMax - 10
 
 // Short header lines take many times their size in memory. The limit is for each header, and not for bodies.
 func TestHeaderLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := http.Client{Transport: &http.Transport{DialContext: servePipes(t, 1).Dial}}
 		defer client.CloseIdleConnections()
-		for _, lines := range append(slices.Repeat([]int{manyLines}, 2*headerLinesMax/manyLines), 10_000) {
+		for _, lines := range []int{manyLines, manyLines, manyLines, headerLinesMax + 1} {
 			req, err := http.NewRequest(http.MethodPost, "http://pipe/", strings.NewReader(callOf("abci_query", strings.Repeat("\n", 20_000)+"{}")))
 			require.NoError(t, err)
 			req.Header["A"] = make([]string, lines)
