@@ -44,7 +44,7 @@ var floods = []struct {
 }{
 	{"none", backup, func(*cluster) {}},
 	{"backup/small-1000", backup, submitting(1000, 2)},
-	{"backup/small-36", backup, submitting(36, 2)}, // just within the limit, so that it never stalls
+	{"backup/small-36", backup, pacing(36)}, // just within the limit, so that it never stalls
 	{"backup/large-36", backup, submitting(36, 250_000)},
 	{"backup/pushing-small", backup, pushing(small, (*cluster).broadcast)},
 	{"backup/pushing-bundles", backup, pushing(reports, (*cluster).broadcast)},

@@ -16,7 +16,7 @@ import (
 
 var small = message.Request{Op: []byte{0, 0}}
 
-// submitting keeps operations in flight with Submit, which waits for each of them.
+// submitting keeps operations in flight with Submit, which bundles them and waits for each.
 func submitting(inFlight, size int) func(*cluster) {
 	return func(c *cluster) {
 		op := make([]byte, size)
@@ -69,6 +69,24 @@ func pushing(q message.Request, send func(*cluster, []byte)) func(*cluster) {
 	}
 }
 
+// pacing sends rounds of separate requests, each with its own signature. It begins a round when the last one has been
+// executed, or seems lost.
+func pacing(requests int) func(*cluster) {
+	return func(c *cluster) {
+		var round uint64
+		c.repeat(1, func() error {
+			round++
+			executed := c.ordered.Load() + int64(requests)
+			lost := time.Now().Add(time.Second)
+			c.broadcast(c.frame(small, requests, round))
+			for c.ordered.Load() < executed && time.Now().Before(lost) {
+				time.Sleep(time.Millisecond)
+			}
+			return nil
+		})
+	}
+}
+
 // forging repeats a frame with a wrong signature, which costs the attacker nothing and is never cached.
 func forging(c *cluster) {
 	frame := c.frame(small, 256, 1)
@@ -90,6 +108,18 @@ func TestPrimaryAdmitsFewRequestsOfABackup(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 
 		require.InDelta(t, 40, c.ordered.Load()-before, 2)
+	})
+}
+
+func TestPacedFloodIsNeverRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, backup, 1<<10)
+		leader := c.correct[primary].replica
+
+		pacing(36)(c)
+		require.Eventually(t, func() bool { return c.ordered.Load() > 3*36 }, time.Minute, time.Millisecond)
+
+		require.Zero(t, leader.Status().Stats.Drops[core.DropPoolFull])
 	})
 }
 
