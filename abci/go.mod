@@ -4,14 +4,14 @@ go 1.27.0
 
 require (
 	github.com/BurntSushi/toml v1.6.0
-	github.com/cometbft/cometbft v0.40.1
-	github.com/cometbft/cometbft-db v0.14.1
+	github.com/cometbft/cometbft v0.40.1 // v1.0.1 is 22 months older, and its line is abandoned
+	github.com/cometbft/cometbft-db v0.14.1 // as CometBFT selects it
 	github.com/dustin/go-humanize v1.1.0
 	github.com/gorilla/websocket v1.5.3
 	github.com/prometheus/client_golang v1.25.0
 	github.com/spf13/cobra v1.10.2
 	github.com/stretchr/testify v1.12.1
-	github.com/syndtr/goleveldb v1.0.1-0.20210819022825-2ae1ddf74ef7
+	github.com/syndtr/goleveldb v1.0.1-0.20210819022825-2ae1ddf74ef7 // as CometBFT selects it
 	github.com/twothirds-bft/twothirds v0.0.0
 )
 

@@ -17,13 +17,13 @@ jobs:
       image: golang:1.27-bookworm # The full run installs Debian's packages.
       options: --init --privileged --volume /dev:/dev # Tests of power failures mount loop devices.
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The compatibility checks build the releases from the history.
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
-          node-version: "26"
+          node-version: "^26.6"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -38,17 +38,17 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           check-latest: true # govulncheck also reports the standard library.
           cache: false # A cache from here would take the key of the gate's.
       - run: make ${{ matrix.target }} FUZZTIME=60s
       - if: failure() && matrix.target == 'fuzz'
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz/"

@@ -3,8 +3,8 @@ module github.com/twothirds-bft/twothirds/benchmarks/compare
 go 1.27.0
 
 require (
-	github.com/cometbft/cometbft v0.40.1
-	github.com/cometbft/cometbft-db v0.14.1
+	github.com/cometbft/cometbft v0.40.1 // as in abci/go.mod; v1.0.1 is 22 months older
+	github.com/cometbft/cometbft-db v0.14.1 // as CometBFT selects it
 	github.com/stretchr/testify v1.12.1
 	github.com/twothirds-bft/twothirds v0.0.0
 	github.com/twothirds-bft/twothirds/abci v0.0.0

@@ -4,7 +4,7 @@ import { check, type Rule } from "./rules.js";
 
 /**
  * A Uint8Array that fetch and WebCrypto accept. Unlike Uint8Array<ArrayBuffer>, it can also be assigned a plain
- * Uint8Array, which released programs do. Compilers before TypeScript 5.7 have only the plain type, and choose that.
+ * Uint8Array, which programs do. Compilers before TypeScript 5.7 have only the plain type, and choose that.
  */
 // biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions.
 export type Bytes = Uint8Array extends ReturnType<typeof Uint8Array.of> ? Uint8Array : Uint8Array<any>;

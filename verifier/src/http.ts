@@ -60,7 +60,7 @@ export const lengthLimit = 8 << 20;
 
 const permanentStatuses = [400, 401, 403, 404, 405, 410, 413, 415, 422, 431, 501];
 
-/** Gateways of all releases put these words before the application's reason. */
+/** Gateways put these words before the application's reason. */
 const refusalSyntax = /^client: the query failed: (.*)/s;
 
 /** Returns a response with status 200, or throws. */

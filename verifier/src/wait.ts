@@ -1,7 +1,4 @@
-/**
- * All waits for a signal share one listener. Node.js warns if a signal has many, and version 20 keeps a trace of each
- * AbortSignal.any for as long as its source lives.
- */
+/** All waits for a signal share one listener, because Node.js warns if a signal has many. */
 const waits = new WeakMap<AbortSignal, Set<(reason: unknown) => void>>();
 
 function endWaits(this: AbortSignal): void {

@@ -55,6 +55,7 @@ func TestNewServiceRuns(t *testing.T) {
 	dir := makeNew(t, "")
 	shell(t, dir, "go mod tidy -diff; go test; go tool twothirds testnet --out net; go build .; go build -o add/add ./add")
 	require.FileExists(t, filepath.Join(dir, "net", "replica3", "node.toml"))
+	require.Contains(t, read(t, dir, "go.mod"), "\ngo 1.27")
 
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "net")))
 	require.NoError(t, setuptest.Write(filepath.Join(dir, "net"), 4)) // with free ports

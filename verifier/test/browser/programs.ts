@@ -16,8 +16,8 @@ export async function webCrypto(key: CryptoKey, publicKey: Uint8Array): Promise<
   await signOperation({ publicKey, sign: (m) => crypto.subtle.sign("Ed25519", key, m) }, "shop", 2n, "");
 }
 
-/** Release 0.6 declared all bytes as a plain Uint8Array. */
-export async function released(bytes: Uint8Array): Promise<Uint8Array> {
+/** Programs may declare all bytes as a plain Uint8Array. */
+export async function plainBytes(bytes: Uint8Array): Promise<Uint8Array> {
   const inner: Signer = keySigner(bytes);
   const outer: Signer = { publicKey: bytes, sign: (message: Uint8Array) => inner.sign(message) };
   const list = [await signOperation(outer, "shop", 1n, bytes)];
