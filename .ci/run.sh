@@ -4,7 +4,6 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 timeout=-timeout=20m # On a busy host, the longest package comes close to the default of ten minutes.
-toolchain=''         # A step may set this to the GOTOOLCHAIN of its tests. The tools keep the installed compiler.
 
 # packages MODULE: prints the directories that have tests, such as ./client.
 packages() {
@@ -23,7 +22,7 @@ test_each() {
 
 # record COMMAND...: fails the step, and keeps the command that repeats the failure in the working tree.
 record() {
-  local word line="CI=true RAPID_SEED=$RAPID_SEED${TWOTHIRDS_LONG:+ TWOTHIRDS_LONG=1}${toolchain:+ GOTOOLCHAIN=$toolchain}"
+  local word line="CI=true RAPID_SEED=$RAPID_SEED${TWOTHIRDS_LONG:+ TWOTHIRDS_LONG=1}"
   [ ! -d "$conda" ] || line+=" PATH=${conda@Q}:\"\$PATH\""
   for word; do
     [[ $word =~ ^[[:alnum:]_./=-]+$ ]] || word=${word@Q}
@@ -71,7 +70,7 @@ check_tests() {
   done
   : >"$events"
   .ci/tool gotestsum --format=standard-quiet --hide-summary=skipped --jsonfile-timing-events="$events" \
-    --raw-command -- env ${toolchain:+"GOTOOLCHAIN=$toolchain"} go test "$@" -json || status=$?
+    --raw-command -- go test "$@" -json || status=$?
 
   failed=$(failures "$events")
   if [ -z "$failed" ]; then

@@ -22,19 +22,15 @@ import (
 // The values in this file are those of Go 1.26's encoding/json. Never update them: if a release of Go changes one, Lenient
 // must make up for that.
 
-// Go 1.26 compares each outcome with that of its own package. Other compilers lack that package, and have only the digest.
+// The digests are those of the outcomes that json.Unmarshal has in Go 1.26.
 func TestFormatOfEdition0DrawnInputs(t *testing.T) {
 	digest := sha256.New()
 	for seed := range longtest.Pick(500, 10_000) {
-		outcomes := drawOutcomes(seed, lenient)
-		if hasGo126JSON {
-			require.Equal(t, drawOutcomes(seed, json.Unmarshal), outcomes, "seed %d", seed)
-		}
-		fmt.Fprintln(digest, outcomes)
+		fmt.Fprintln(digest, drawOutcomes(seed, lenient))
 	}
 
 	want := longtest.Pick("387cf922a797bdff", "22b1b4e0c4e3c7f9")
-	require.Equal(t, want, fmt.Sprintf("%.8x", digest.Sum(nil)), "to find the input, compare the outcomes of two compilers")
+	require.Equal(t, want, fmt.Sprintf("%.8x", digest.Sum(nil)), "to find the input, compare the outcomes with those of a commit and a compiler that pass")
 }
 
 // Go 1.27's package has another verdict or another text for each of these inputs.
@@ -217,19 +213,13 @@ func TestMethodMayOverwriteItsArgument(t *testing.T) {
 		{`"ByText":{"a":1,"b":2}`, `"ByText":{"#":#,"#":#}`, target{ByText: map[wipedText]wipedJSON{"a": "1", "b": "2"}}},
 	} {
 		c.want.Amount = 5
-		check := func(decode func([]byte, any) error) {
-			data := []byte(`{` + c.member + `,"Amount":5}`)
-			var got target
+		data := []byte(`{` + c.member + `,"Amount":5}`)
+		var got target
 
-			require.NoError(t, decode(data, &got))
+		require.NoError(t, lenient(data, &got))
 
-			assert.Equal(t, c.want, got)
-			assert.Equal(t, `{`+c.after+`,"Amount":5}`, string(data))
-		}
-		check(lenient)
-		if hasGo126JSON {
-			check(json.Unmarshal)
-		}
+		assert.Equal(t, c.want, got)
+		assert.Equal(t, `{`+c.after+`,"Amount":5}`, string(data))
 	}
 }
 

@@ -9,8 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests need a compiler after Go 1.26 to notice a mistake.
-
 func TestStdJSONHasTheCompilersOutcomes(t *testing.T) {
 	outcomes := func(seed int, decode func([]byte, any) error) []string {
 		return drawOutcomes(seed, func(data []byte, into any) error {
