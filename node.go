@@ -30,7 +30,6 @@ type Node struct {
 
 	KeepBytes int64  // the amount of log that compaction retains, or 0 if the log is never compacted
 	Again     uint64 // the recovery generation that the file sets
-	HoldLevel bool   // the file keeps a downgrade possible
 }
 
 // ReadNode reads a node.toml and the genesis and key files that it names, and checks that they belong together. It does
@@ -49,6 +48,6 @@ func describe(n *setup.Node) *Node {
 	return &Node{
 		Self: message.ReplicaID(n.Settings.Self), Key: n.Key, Genesis: genesis, Members: maps.Clone(n.Members), Epochs: n.Epochs.Certs(), Joining: n.Joining(),
 		Listen: n.Address(), Admin: string(n.Settings.Admin), Dir: filepath.Dir(n.File), LogDir: string(n.Settings.Log),
-		KeepBytes: int64(n.Settings.Keep), GenesisFile: n.GenesisFile, Again: n.Settings.Again, HoldLevel: n.Settings.HoldLevel,
+		KeepBytes: int64(n.Settings.Keep), GenesisFile: n.GenesisFile, Again: n.Settings.Again,
 	}
 }

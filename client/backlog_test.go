@@ -38,7 +38,6 @@ func (a *laborer) Execute(b *pbft.Block) (results [][]byte) {
 
 func laborers(primary, backups time.Duration) func(*fleet) {
 	return func(f *fleet) {
-		f.genesis.Level = message.BudgetLevel
 		f.genesis.Interval = 128
 		f.tune = func(cfg *pbft.Config) {
 			cfg.Application = &laborer{cost: backups}

@@ -43,7 +43,6 @@ func TestPostponedOperationsAreExecutedOnce(t *testing.T) {
 	for name, app := range map[string]spender{"long writes": {written: 3 << 20, result: 8}, "long results": {result: 10_000}} {
 		t.Run(name, func(t *testing.T) {
 			alter := func(f *fleet) {
-				f.genesis.Level = message.BudgetLevel
 				f.genesis.ReplyBytes = 1 << 20
 				f.tune = func(cfg *pbft.Config) { cfg.Application = new(app) }
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
+	"github.com/twothirds-bft/twothirds/internal/protocol/statements"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -97,8 +98,9 @@ func assemble(cfg Config) (*Client, error) {
 	if cfg.Unbundled {
 		bundle = 1
 	}
+	whole := statements.MayStayAtZero(&cfg.Genesis)
 	c.caller = caller.New(caller.Config{
-		Key: cfg.Key.Public(), Members: members, Unsigned: cfg.Genesis.Unsigned, Level: cfg.Genesis.Level, Bundle: bundle, Prefer: true,
+		Key: cfg.Key.Public(), Members: members, Unsigned: cfg.Genesis.Unsigned, Whole: whole, Bundle: bundle, Prefer: true,
 		Window: cfg.Window, OpBytesMax: cfg.OpBytesMax, FrameBytesMax: cfg.FrameBytesMax, RetryMin: cfg.RetryMin, RetryMax: retryMax,
 		Nonce: cfg.nonce, Jitter: jitter, Ended: c.ended, Divided: divided, Congested: c.congested,
 		External: !c.sender.prompt, Home: cfg.Home, QuorumProofs: cfg.QuorumProofs,

@@ -95,10 +95,6 @@ func (c *Client) onEpoch(peer transport.Peer, m *message.EpochStatus) {
 		c.kick()
 	}
 	c.noteEpoch(peer, m.Epoch)
-	if i := c.Members().IndexOfKey(peer); i >= 0 && m.Answer {
-		c.caller.NoteLevel(i, m.Level)
-		c.kick() // a long request may wait for the level
-	}
 	if m.Answer && len(c.epochs.surveys) > 0 {
 		for _, s := range c.epochs.surveys {
 			s.add(peer, *m)

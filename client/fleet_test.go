@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -45,7 +46,7 @@ func inFleet(t *testing.T, test func(*testing.T, *fleet)) {
 
 func inOneFleet(t *testing.T, alter func(*fleet), test func(*testing.T, *fleet)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, net: memory.NewNetwork(), genesis: message.Genesis{Name: "test", Interval: 16, Level: message.ChangeLevel}}
+		f := &fleet{t: t, net: memory.NewNetwork(), genesis: message.Genesis{Name: "test", Interval: 16, Level: message.NewestLevel()}}
 		for i := range f.keys {
 			f.keys[i], f.logs[i] = generate(t), storage.New()
 			if i < 4 {
@@ -74,10 +75,13 @@ func (f *fleet) start(ids ...int) {
 	for _, i := range ids {
 		cfg := pbft.Config{
 			Genesis: f.genesis, Self: message.ReplicaID(i), Key: f.keys[i], Log: f.logs[i], Bootstrap: f.replicas[i] == nil,
-			Application: new(counter), Logger: slog.New(slog.DiscardHandler), HoldLevel: f.hold,
+			Application: new(counter), Logger: slog.New(slog.DiscardHandler),
 			Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 				return f.net.Join(f.keys[i].Public(), transport.Config{Members: f.addresses(0, 1, 2, 3), Handler: h, OnUp: up})
 			},
+		}
+		if f.hold {
+			leveltest.Hold(&cfg)
 		}
 		if f.tune != nil {
 			f.tune(&cfg)

@@ -120,7 +120,7 @@ func TestSignersOfAnotherCluster(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Only an answer to FETCH-EPOCH has the member's level and state. An announcement does not (spec X12, G14).
+// Only an answer to FETCH-EPOCH has the member's state. An announcement does not (spec G14).
 func TestAnnouncementIsNoAnswer(t *testing.T) {
 	for _, answer := range []bool{false, true} {
 		c, _ := ofFour(t)
@@ -128,10 +128,9 @@ func TestAnnouncementIsNoAnswer(t *testing.T) {
 		c.epochs.surveys = []*survey{s}
 
 		for member := range 2 {
-			c.onEpoch(c.Members().At(member).Key, &message.EpochStatus{Answer: answer, Level: 9})
+			c.onEpoch(c.Members().At(member).Key, &message.EpochStatus{Answer: answer})
 		}
 
-		require.Equal(t, answer, c.caller.Level() == 9)
 		require.Equal(t, answer, len(s.answers) > 0)
 	}
 }

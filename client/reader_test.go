@@ -16,6 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -215,7 +216,7 @@ func TestQueryOperation(t *testing.T) {
 	}{
 		"reads are ignored": {func(cfg *pbft.Config) { onRead(cfg, func() bool { return false }) }, "", "too few replicas have answered"},
 		"no Query method":   {func(cfg *pbft.Config) { cfg.Application = new(counter) }, "", client.ErrNoQuery.Error()},
-		"level 0":           {func(cfg *pbft.Config) { cfg.Genesis.Level, cfg.HoldLevel = 0, true }, "who", "too few replicas have given the same answer"},
+		"level 0":           {func(cfg *pbft.Config) { cfg.Genesis.Level = 0; leveltest.Hold(cfg) }, "who", "too few replicas have given the same answer"},
 		"UnorderedQuerier":  {func(cfg *pbft.Config) { cfg.Application = &unorderedOracle{oracle{id: cfg.Self}} }, "who", "too few replicas have given the same answer"},
 		"too long":          {func(*pbft.Config) {}, fmt.Sprint(reads.AnswerMax + 1), client.ErrAnswerTooLong.Error()},
 	} {

@@ -161,7 +161,7 @@ func (s *survey) allows(next *message.Members, change *message.Change) error {
 	if q := current.Quorums().Quorum(); before < q {
 		problems = append(problems, fmt.Sprintf("the ready members have voting power %d, and a quorum needs %d", before, q))
 	} else if s.power(func(a message.EpochStatus) bool { return a.Level >= level }) < current.Quorums().Weak() {
-		problems = append(problems, fmt.Sprintf("feature level %d has not begun: upgrade and start all replicas, and let none hold the level back", level))
+		problems = append(problems, fmt.Sprintf("feature level %d has not begun, which takes a few seconds once a quorum is upgraded and running", level))
 	}
 	if q := next.Quorums().Quorum(); after < q {
 		problems = append(problems, fmt.Sprintf("the ready members would have voting power %d afterwards, and a quorum would need %d", after, q))

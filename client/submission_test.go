@@ -18,8 +18,6 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
-func atPlanLevel(f *fleet) { f.genesis.Level = message.PlanLevel }
-
 // step is like signed for a step of a plan.
 func (f *fleet) step(plan byte, index uint32, powers string, forced bool) *message.Change {
 	change := f.signed(powers)
@@ -46,7 +44,7 @@ func (f *fleet) send(m message.Message) {
 // Nobody can give power to a member that does not run, unless the voters have signed that (spec G14).
 func TestStepWaitsForTheNewMember(t *testing.T) {
 	longtest.Slow(t)
-	inOneFleet(t, atPlanLevel, func(t *testing.T, f *fleet) {
+	inOneFleet(t, nil, func(t *testing.T, f *fleet) {
 		require.NoError(t, f.submit(f.step(1, 0, "11110", false)))
 		step := f.step(1, 1, "11011", false)
 
@@ -65,7 +63,7 @@ func TestStepWaitsForTheNewMember(t *testing.T) {
 // The steps of a plan are void once another plan has begun their epoch, even with the same members (spec G15).
 func TestAbandonedStepIsVoid(t *testing.T) {
 	longtest.Slow(t)
-	inOneFleet(t, atPlanLevel, func(t *testing.T, f *fleet) {
+	inOneFleet(t, nil, func(t *testing.T, f *fleet) {
 		require.NoError(t, f.submit(f.step(2, 0, "11110", false)))
 		f.start(4)
 
@@ -78,22 +76,26 @@ func TestAbandonedStepIsVoid(t *testing.T) {
 	})
 }
 
-// A step waits for level 2, and a change without a plan works at both levels (spec F5, G3).
+// A step waits for level 2, and a change without a plan works at every level above 0 (spec F5, G3).
 func TestStepNeedsLevelTwo(t *testing.T) {
-	inOneFleet(t, func(f *fleet) { f.hold = true }, func(t *testing.T, f *fleet) {
+	atLevelOne := func(f *fleet) {
+		f.genesis.Level = message.ChangeLevel
+		f.hold = true
+	}
+	inOneFleet(t, atLevelOne, func(t *testing.T, f *fleet) {
 		step := f.step(1, 0, "2222", false)
 		require.ErrorContains(t, f.admin.Reconfigure(within(t, time.Minute), step, false), "feature level 2 has not begun")
 		require.ErrorContains(t, f.submit(step), "replica 0 has not reached feature level 2")
 		f.change("2222")
 	})
-	inOneFleet(t, atPlanLevel, func(_ *testing.T, f *fleet) { f.change("2222") })
+	inOneFleet(t, nil, func(_ *testing.T, f *fleet) { f.change("2222") })
 }
 
 // A submission whose confirmations have lapsed is made again, and one that a faulty member replays does not displace it
 // (spec G14).
 func TestLapsedStepIsConfirmedAgain(t *testing.T) {
 	longtest.Slow(t)
-	inOneFleet(t, func(f *fleet) { f.genesis.Level, f.genesis.Interval = message.PlanLevel, 1 }, func(t *testing.T, f *fleet) {
+	inOneFleet(t, func(f *fleet) { f.genesis.Interval = 1 }, func(t *testing.T, f *fleet) {
 		var first atomic.Pointer[message.Requests]
 		f.admin.dropping(func(m message.Message) bool {
 			r, ok := m.(*message.Requests)
@@ -123,7 +125,6 @@ func TestLapsedStepIsConfirmedAgain(t *testing.T) {
 func TestConfirmationsAreCached(t *testing.T) {
 	var signed atomic.Int32
 	counting := func(f *fleet) {
-		atPlanLevel(f)
 		f.tune = func(cfg *pbft.Config) {
 			key := cfg.Key
 			cfg.Key = signing.Func{Key: key.Public(), Do: func(msg []byte) ([]byte, error) {

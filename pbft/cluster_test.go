@@ -79,7 +79,7 @@ type cluster struct {
 
 func newCluster(t testing.TB, n int, tune func(*pbft.Config)) *cluster {
 	c := &cluster{t: t, net: memnet.NewNetwork(), members: map[transport.Peer]string{}, tune: tune}
-	c.genesis = message.Genesis{Name: t.Name(), Interval: 16}
+	c.genesis = message.Genesis{Name: t.Name(), Interval: 16, Level: message.NewestLevel()}
 	for i := range n {
 		k, err := crypto.Generate(rand.Reader)
 		require.NoError(t, err)

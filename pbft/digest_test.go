@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -29,10 +30,13 @@ func TestSubmitSignsByDigest(t *testing.T) {
 	for level, want := range []int32{1, 0} {
 		inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 			var long atomic.Int32
-			c.tune = func(cfg *pbft.Config) { cfg.HoldLevel, cfg.Key = level == 0, longSignatures{cfg.Key, &long} }
+			c.tune = func(cfg *pbft.Config) {
+				cfg.Key = longSignatures{cfg.Key, &long}
+				leveltest.Hold(cfg)
+			}
+			c.genesis.Level = uint32(level)
 			c.genesis.Unsigned = false
 			c.startAll()
-			c.await("the level", func() bool { return int(c.reps[1].Status().Level.Current) == level })
 			c.submit(1, strings.Repeat("x", 4000))
 			require.Equal(t, want, long.Load())
 		})

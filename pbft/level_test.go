@@ -2,12 +2,12 @@ package pbft_test
 
 import (
 	"context"
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -17,30 +17,31 @@ import (
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
-// One member holds the level back, and status names it. Once it agrees, one block begins each level, and replicas come
-// to it again from their logs and snapshots (spec F1, F2).
-func TestLevelBeginsWhenAllAgree(t *testing.T) {
+// Two members do not confirm the level, and status names them. Once a quorum does, one block begins each level, and
+// replicas come to it again from their logs and snapshots (spec F1, F2).
+func TestLevelBeginsWithAQuorum(t *testing.T) {
 	longtest.Slow(t)
-	hold := true
+	holds := [4]bool{2: true, 3: true}
 	tune := func(cfg *pbft.Config) {
-		cfg.HoldLevel = hold && cfg.Self == 2
-		cfg.BlockBudget = true
+		if holds[cfg.Self] {
+			leveltest.Hold(cfg)
+		}
 	}
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
+		c.genesis.Level = 0
 		c.startAll()
 		c.blocks(0, 5)
 		later(time.Minute)
-		for _, r := range c.reps {
-			require.Equal(t, pbft.Level{Supported: 3, Waits: []message.ReplicaID{2}}, r.Status().Level)
+		for _, r := range c.reps[:2] {
+			require.Equal(t, pbft.Level{Supported: 3, Waits: []message.ReplicaID{2, 3}}, r.Status().Level)
 			require.EqualValues(t, 5, r.Status().Executed, "statements are not ordered")
 		}
 
-		hold = false
+		holds[2] = false
 		c.restart(2)
 		later(time.Minute)
 		require.EqualValues(t, 8, c.reps[0].Status().Executed)
 		c.blocks(0, 40)
-		hold = true
 		c.restart(2)
 		c.blocks(2, 70)
 		c.rest()
@@ -51,16 +52,21 @@ func TestLevelBeginsWhenAllAgree(t *testing.T) {
 	})
 }
 
-// A quorum that has set UpgradeWithoutOthers goes on without a member that is gone, even if that is the primary (spec
+// Without any setting, a cluster rises from each level to the newest although its first primary never starts (spec F2,
 // F3).
 func TestLevelBeginsWithoutTheOthers(t *testing.T) {
-	inBubble(t, 4, func(cfg *pbft.Config) { cfg.UpgradeWithoutOthers = true }, func(t *testing.T, c *cluster) {
-		c.startAll()
-		c.submit(1, "one")
-		require.NoError(t, c.reps[0].Close())
-		later(time.Minute)
-		require.EqualValues(t, message.PlanLevel, c.reps[1].Status().Level.Current)
-	})
+	for level := range message.NewestLevel() {
+		inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+			c.genesis.Level = level
+			for i := 1; i < 4; i++ {
+				c.start(i, true)
+			}
+
+			later(time.Minute)
+
+			require.Equal(t, pbft.Level{Current: 3, Supported: 3}, c.reps[1].Status().Level, "from level %d", level)
+		})
+	}
 }
 
 // Strangers fill the session table. The established client and the members are served throughout, and a newcomer is
@@ -180,49 +186,31 @@ func TestUnorderedOfferIsWithdrawn(t *testing.T) {
 
 // Statements are repeated in time although the protocol loop has nothing else to do (spec F2).
 func TestLongTimeouts(t *testing.T) {
-	for _, floor := range []time.Duration{30 * time.Second} {
-		t.Run(fmt.Sprint("alone ", floor), func(t *testing.T) {
-			inBubble(t, 4, func(cfg *pbft.Config) {
-				cfg.UpgradeWithoutOthers, cfg.TimeoutMin, cfg.HoldLevel = true, floor, cfg.Self == 0
-			}, func(t *testing.T, c *cluster) {
-				c.startAll()
-				later(10 * time.Minute)
-				require.EqualValues(t, message.PlanLevel, c.reps[1].Status().Level.Current)
-			})
+	patient := func(cfg *pbft.Config) { cfg.TimeoutMin = 30 * time.Second }
+	t.Run("the level begins", func(t *testing.T) {
+		inBubble(t, 4, patient, func(t *testing.T, c *cluster) {
+			c.genesis.Level = 0
+			c.startAll()
+			later(10 * time.Second)
+			require.EqualValues(t, message.BudgetLevel, c.reps[1].Status().Level.Current)
 		})
-		t.Run(fmt.Sprint("status ", floor), func(t *testing.T) {
-			inBubble(t, 4, func(cfg *pbft.Config) { cfg.TimeoutMin, cfg.HoldLevel = floor, cfg.Self == 2 }, func(t *testing.T, c *cluster) {
-				c.startAll()
-				later(time.Minute)
-				for range 30 {
-					later(time.Second)
-					require.Equal(t, []message.ReplicaID{2}, c.reps[1].Status().Level.Waits)
+	})
+	t.Run("no statement lapses", func(t *testing.T) {
+		inBubble(t, 4, patient, func(t *testing.T, c *cluster) {
+			c.genesis.Level = 0
+			c.tune = func(cfg *pbft.Config) {
+				patient(cfg)
+				if cfg.Self >= 2 {
+					leveltest.Hold(cfg)
 				}
-			})
+			}
+			c.startAll()
+			later(time.Minute)
+			for range 30 {
+				later(time.Second)
+				require.Equal(t, []message.ReplicaID{2, 3}, c.reps[1].Status().Level.Waits)
+			}
 		})
-	}
-}
-
-// The budget's level waits until the operators of all members ask for it, and their replicas warn until then (spec F1).
-func TestBudgetWaitsForTheOperators(t *testing.T) {
-	longtest.Slow(t)
-	var logs [4]lines
-	asks := [4]bool{true, true, true, false}
-	tune := func(cfg *pbft.Config) {
-		logged(&logs)(cfg)
-		cfg.BlockBudget = asks[cfg.Self]
-	}
-	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
-		c.startAll()
-		later(time.Minute)
-		require.Equal(t, pbft.Level{Current: 2, Supported: 3, Waits: []message.ReplicaID{3}}, c.reps[0].Status().Level)
-		require.Empty(t, logs[0].about("block_budget"))
-		require.Len(t, logs[3].about("WARN.*block_budget"), 1)
-
-		asks[3] = true
-		c.restart(3)
-		later(time.Minute)
-		require.EqualValues(t, message.BudgetLevel, c.reps[0].Status().Level.Current)
 	})
 }
 
@@ -255,6 +243,7 @@ func TestLevelOfTheLogIsAdopted(t *testing.T) {
 // A log that was only initialized has no cluster to adopt. Its founder may have corrected the level.
 func TestLevelOfAnUnusedLogIsNamed(t *testing.T) {
 	inBubble(t, 1, nil, func(t *testing.T, c *cluster) {
+		c.genesis.Level = 0
 		cluster, _, err := c.genesis.Cluster()
 		require.NoError(t, err)
 		require.NoError(t, logstore.Format(c.logs[0], cluster, 0))

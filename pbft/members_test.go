@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -184,18 +185,24 @@ func TestReplicaSleepsThroughEpochs(t *testing.T) {
 	})
 }
 
-// A change has no effect while a member holds the feature level back, and takes effect once the level has begun (spec
-// G3).
+// A change has no effect at level 0. A quorum leaves that level, so it can replace a founder that never came (spec G3).
 func TestChangeWaitsForTheLevel(t *testing.T) {
-	hold := true
-	inBubble(t, 4, func(cfg *pbft.Config) { cfg.HoldLevel = hold && cfg.Self == 3 }, func(t *testing.T, c *cluster) {
-		c.startAll()
+	inBubble(t, 4, leveltest.Hold, func(t *testing.T, c *cluster) {
+		c.genesis.Level = 0
+		for i := range 3 {
+			c.start(i, true)
+		}
 		c.sendChange(0, c.signedChange(0, "11110"))
 		c.blocks(0, 50)
 		require.Empty(t, c.reps[0].Epochs())
-		hold = false
-		c.restart(3)
-		c.await("level 1", func() bool { return c.reps[0].Status().Level.Current == message.ChangeLevel })
-		c.change(0, "11110")
+
+		c.tune = nil
+		for i := range 3 {
+			c.restart(i)
+		}
+		c.await("level 1", func() bool { return c.reps[0].Status().Level.Current >= message.ChangeLevel })
+		c.sendChange(0, c.signedChange(0, "11110"))
+
+		c.await("the next epoch", func() bool { return len(c.reps[0].Epochs()) == 1 })
 	})
 }

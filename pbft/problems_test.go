@@ -18,14 +18,13 @@ func (c *cluster) problemKinds(i int) (kinds []string) {
 	return kinds
 }
 
-// The override is a problem only once no version and no level waits for it (spec S6).
+// The override is a problem only once no version waits for it (spec S6).
 func TestLeftoverOverrideIsAProblem(t *testing.T) {
 	upgrading(t, 4, func(t *testing.T, u *upgrader) {
-		u.tune = func(cfg *pbft.Config) { cfg.UpgradeWithoutOthers, cfg.HoldLevel = cfg.Self < 2, cfg.Self != 1 }
+		u.tune = func(cfg *pbft.Config) { cfg.UpgradeWithoutOthers = cfg.Self == 0 }
 		u.startAll()
 		later(2 * time.Second)
 		require.Equal(t, []string{"override"}, u.problemKinds(0))
-		require.Empty(t, u.problemKinds(1), "a level waits")
 		require.Empty(t, u.problemKinds(2))
 
 		u.to(0, second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -111,7 +112,7 @@ func TestLocalQueryEnds(t *testing.T) {
 // application without a Query method. That causes neither suspicion nor evidence (spec Q3, T1, F5).
 func TestQueryRequestsOfFaultyMember(t *testing.T) {
 	for level := range uint32(2) {
-		inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		inBubble(t, 4, leveltest.Hold, func(t *testing.T, c *cluster) {
 			c.genesis.Unsigned, c.genesis.Level = false, level
 			for i := range 3 {
 				c.start(i, true)

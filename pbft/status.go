@@ -156,10 +156,9 @@ func (r *Replica) State(ctx context.Context) (message.Seq, Digest, error) {
 }
 
 // Level describes the feature level of a cluster. A level is a set of rules of the engine that all replicas must begin
-// to follow at the same block. The next one begins by itself once all members run a program that supports it. Level 3
-// also waits for Config.BlockBudget.
+// to follow at the same block. A cluster below level 3 rises to it by itself, within seconds of running with a quorum.
 type Level struct {
 	Current   uint32              // as of the last executed block
 	Supported uint32              // the highest that this program supports
-	Waits     []message.ReplicaID // members that hold the next level back: they run an older program, are down, or do not agree to it
+	Waits     []message.ReplicaID // members that have not confirmed the next level, which needs a quorum
 }

@@ -39,7 +39,6 @@ func TestSubmitOnceTheCoreKnows(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
 		gate := make(chan struct{})
 		c.tune = func(cfg *pbft.Config) {
-			cfg.HoldLevel = true // the test counts blocks, and a level begins with one
 			if cfg.Self != 1 {
 				return
 			}

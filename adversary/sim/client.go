@@ -81,7 +81,7 @@ func (c *simClient) start() {
 		c.rejection = nil
 	}
 	c.caller = caller.New(caller.Config{
-		Key: c.key, Members: c.epochs.Members(), Unsigned: c.w.sc.Unsigned, Level: c.w.genesis.Level, Bundle: max(c.w.sc.Bundle, 1), OpBytesMax: c.w.validator.Limits().OpBytes, RetryMax: retryMax,
+		Key: c.key, Members: c.epochs.Members(), Unsigned: c.w.sc.Unsigned, Bundle: max(c.w.sc.Bundle, 1), OpBytesMax: c.w.validator.Limits().OpBytes, RetryMax: retryMax,
 		Prefer: c.w.sc.Prefer, Home: c.home, FrameBytesMax: max(caller.FrameBytesMax, c.w.sc.OpBytes+frameOverhead),
 		Nonce: func() uint64 { return nonce << 32 },
 		Jitter: func(d clock.Duration) clock.Duration {

@@ -52,7 +52,6 @@ func newClient(w *world, i int) *client {
 	}
 	c.own = caller.New(caller.Config{
 		Key: c.key, Members: w.door.Members(), Unsigned: w.genesis.Unsigned, OpBytesMax: w.genesis.Limits().OpBytes, Prefer: true, Home: home,
-		Level:     w.genesis.Level,
 		Nonce:     func() uint64 { return 1 << 62 }, // no request has this number, so a late reply to the opening matches none
 		Jitter:    func(d clock.Duration) clock.Duration { return d + clock.Duration(w.jitter.Int64N(int64(d/4)+1)) },
 		Congested: c.congested,

@@ -40,7 +40,7 @@ func TestRestoreInheritsOmittedKeys(t *testing.T) {
 func TestRestoreKeepsExplicitKeys(t *testing.T) {
 	prepareRestore(t, "op_bytes = 1000\nlevel = 0")
 
-	says(t, 0, restoreInto+"next/replica0/node.toml", "begins at feature level 0")
+	says(t, 0, restoreInto+"next/replica0/node.toml")
 
 	got, _, err := setup.ReadGenesis("next/genesis.toml")
 	require.NoError(t, err)

@@ -117,9 +117,6 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return backupFailure(err)
 	}
-	if g.Level < old.Level {
-		status.warn("the new cluster begins at feature level %d, although the old one began at level %d; see docs/upgrading.md#feature-levels", g.Level, old.Level)
-	}
 	f.report(cmd.OutOrStdout(), g, r.Digest)
 	return nil
 }

@@ -25,7 +25,7 @@ func (o *memberOptions) applyCommand() *cobra.Command {
 each COPY of the plan are added to PLAN first.
 
 Before each step, the command waits until the ready members are a quorum both before and after it, and until
-each member that gains power is ready. From feature level 2 on, the replicas check that too. If the cluster now
+each member that gains power is ready. The replicas check that too. If the cluster now
 survives the failure of any one member, the command refuses a plan after which it would not.
 It is safe to interrupt the command. Run it again to continue.`,
 		Args: cobra.MinimumNArgs(1),
@@ -164,17 +164,13 @@ func (a *admin) submit(ctx context.Context, s plan.Step) error {
 	limited, cancel := context.WithDeadline(ctx, end.Add(min(a.timeout, time.Hour)))
 	defer cancel()
 	for {
-		why, err := a.levelObstacle(limited)
-		if why == "" && err == nil {
-			if err = a.client.Reconfigure(limited, s.Change, a.force); err == nil {
-				return a.refresh(ctx)
-			}
-			if errors.Is(err, client.ErrNotReady) {
-				why, err = "members: "+strings.TrimPrefix(err.Error(), client.ErrNotReady.Error()+": "), nil
-			}
+		err := a.client.Reconfigure(limited, s.Change, a.force)
+		if err == nil {
+			return a.refresh(ctx)
 		}
+		why := "members: " + strings.TrimPrefix(err.Error(), client.ErrNotReady.Error()+": ")
 		switch {
-		case err != nil:
+		case !errors.Is(err, client.ErrNotReady):
 			return err
 		case !time.Now().Before(end):
 			return fmt.Errorf("refused after %v, because the cluster is not ready and could stop; still waiting for %s", a.wait, why)
@@ -188,29 +184,4 @@ func (a *admin) submit(ctx context.Context, s plan.Step) error {
 		case <-time.After(retryPause):
 		}
 	}
-}
-
-// levelObstacle says who holds back the feature level that changes need, or returns "" if it has begun (spec G3).
-func (a *admin) levelObstacle(ctx context.Context) (string, error) {
-	if a.cluster.Epochs.Epoch() > 0 || a.cluster.Genesis.Level >= message.ChangeLevel {
-		return "", nil
-	}
-	list, err := a.client.Readiness(ctx)
-	if err != nil {
-		return "", err
-	}
-	var silent []message.ReplicaID
-	for _, r := range list {
-		if r.Level >= message.ChangeLevel {
-			return "", nil
-		}
-		if !r.Answered {
-			silent = append(silent, r.Member.ID)
-		}
-	}
-	why := "all members answer, so if this lasts, one sets hold_level; level.waits_for at /status names it"
-	if silent != nil {
-		why = "no answer from " + plan.Names(silent) + "; start or upgrade each, or if it is gone, set upgrade_without_others on the others"
-	}
-	return fmt.Sprintf("feature level %d: %s", message.ChangeLevel, why), nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -133,7 +132,7 @@ func (o *memberOptions) editCommand(e memberEdit) *cobra.Command {
 				if err := a.checkVotes(cmd.Context()); err != nil {
 					return err
 				}
-				if err := a.bindPlan(cmd.Context(), p); err != nil {
+				if err := a.bindPlan(p); err != nil {
 					return err
 				}
 				if err := o.signPlan(cmd, cluster, p, file, !apply); err != nil || !apply {
@@ -204,23 +203,10 @@ func (a *admin) makePlan(e *memberEdit, edits []memberArgs, file string) (*setup
 	return &setup.Plan{From: history, Steps: steps}, nil
 }
 
-// bindPlan refuses a new plan that weakens the cluster unless it is forced, and gives it the newest form that the
-// cluster accepts (spec G15).
-func (a *admin) bindPlan(ctx context.Context, p *setup.Plan) error {
+// bindPlan refuses a new plan that weakens the cluster unless it is forced, and binds its steps together (spec G15).
+func (a *admin) bindPlan(p *setup.Plan) error {
 	if err := weakens(p, 0); err != nil && !a.force {
 		return fmt.Errorf("%w; %s", err, forceAdvice)
-	}
-	if a.cluster.Genesis.Level < message.PlanLevel {
-		list, err := a.client.Readiness(ctx)
-		power := uint64(0)
-		for _, r := range list {
-			if r.Level >= message.PlanLevel {
-				power += r.Member.Power
-			}
-		}
-		if err != nil || power < a.client.Members().Quorums().Weak() {
-			return err
-		}
 	}
 	plan.Bind(p.Steps, a.force)
 	return nil

@@ -49,7 +49,7 @@ func TestMemberSignsOffline(t *testing.T) {
 	for _, want := range []string{
 		"replica 3 goes from power 1 to 0", "then f = 0; signed by replicas 1, 3; needs power 1 more from replicas 0, 2", "needs --force",
 		"replica 3 is removed", "signed by replica 1; needs power 2 more from replicas 0, 2", "Next: twothirds member sign",
-		"warning: the plan has the form of release 0.3",
+		"warning: the plan is in an old format",
 	} {
 		require.Contains(t, out, want)
 	}
@@ -118,8 +118,8 @@ func (p *processes) await(name, text string) {
 	}
 }
 
-// restrictedTestnet starts four replicas at level 0 that accept only two clients, and prepares a spare one. Replica 3
-// holds the level back. The replicas have their own copy of the genesis.
+// restrictedTestnet starts four replicas at level 0 that accept only two clients, and prepares a spare one. The
+// replicas have their own copy of the genesis, and a stored setting that has no effect.
 func restrictedTestnet(t *testing.T) *processes {
 	base, err := freePorts(12)
 	require.NoError(t, err)
@@ -143,7 +143,7 @@ func restrictedTestnet(t *testing.T) *processes {
 	}
 	edit(t, "gateway/gateway.toml", "../genesis", "genesis")
 	for i := range 5 {
-		edit(t, fmt.Sprintf("replica%d/node.toml", i), `genesis = "../`, fmt.Sprintf("client_keys_dir = '../clients'\nhold_level = %v\ngenesis = \"", i == 3))
+		edit(t, fmt.Sprintf("replica%d/node.toml", i), `genesis = "../`, "client_keys_dir = '../clients'\nhold_level = true\ngenesis = \"")
 	}
 	for i := range 4 {
 		p.node(i, "")
@@ -162,18 +162,13 @@ func TestMemberCommands(t *testing.T) {
 	require.NoError(t, p.cluster.ready(t.Context()))
 	says(t, cli.ExitFailed, "member list", "--client-key")
 	says(t, cli.ExitFailed, "member remove 3 --key . --apply --out bad.toml"+admin, "would tolerate no fault")
-	says(t, 0, "member remove 3 --key . --force --out bad.toml"+admin, "warning: the plan has the form of release 0.3")
+	says(t, 0, "member remove 3 --key . --force --out bad.toml"+admin, "warning: the plan is forced")
 	says(t, cli.ExitUsage, "member add replica4/key.pem"+at(0)+admin, "would both be at")
 	says(t, cli.ExitFailed, "member replace 3 replica4/key.pem"+at(4)+" --key replica0/key.pem --apply"+admin, "too few signatures for step 1")
 	says(t, cli.ExitUsage, "member power 0=2"+admin, "unfinished plan")
 	says(t, 0, "member sign plan.toml --key .", "Next: twothirds member apply")
 
 	p.start("admin", "member apply plan.toml"+admin)
-	p.await("admin", "waiting for feature level 1")
-	p.stop("replica3")
-	p.await("admin", "no answer from replica 3")
-	edit(t, "replica3/node.toml", "hold_level = true", "")
-	p.node(3, "")
 	p.await("admin", "waiting for members: replica 4 would gain power")
 	require.Equal(t, cli.ExitInterrupted, p.stop("admin"))
 	says(t, cli.ExitFailed, "member apply plan.toml --wait 0s"+admin, "Step 1 of 3 is done already", "refused", "replica 4 is not connected")
@@ -187,7 +182,7 @@ func TestMemberCommands(t *testing.T) {
 	says(t, cli.ExitFailed, "node --config replica3/node.toml", "replica 3 has been removed")
 
 	for _, name := range []string{"replica0", "replica1"} {
-		p.await(name, "feature_level=2")
+		p.await(name, "feature_level=3")
 	}
 	says(t, cli.ExitFailed, "member power 0=2"+admin, "the failure of replica 0 alone would stop the cluster")
 	says(t, 0, "member power 0=2 --force --out forced.toml"+admin, "Its id is", "warning: the plan is forced")

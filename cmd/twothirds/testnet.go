@@ -92,7 +92,7 @@ func (c *testnetConfig) declare(cmd *cobra.Command) {
 	cli.Number(cmd, &c.redisPort, "redis-port", 7379, 1, portMax, "port of the gateway")
 	cli.Number(cmd, &c.interval, "interval", 128, 1, message.IntervalMax, "blocks between checkpoints")
 	newest := uint64(message.NewestLevel())
-	cli.Number(cmd, &c.level, "level", newest, 0, newest, "feature level of the first block; replicas and clients of release 0.4 need at most 2, 0.3 needs at most 1, and 0.2 needs 0")
+	cli.Number(cmd, &c.level, "level", newest, 0, newest, "feature level of the first block; a cluster that begins below level 3 rises to it by itself")
 	cmd.MarkFlagsMutuallyExclusive("host", "hosts")
 }
 

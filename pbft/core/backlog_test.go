@@ -111,12 +111,12 @@ func TestOneMemberCannotFeignABacklog(t *testing.T) {
 	require.True(t, f.flowAllows())
 }
 
-// Below the budget's level, a STATUS has no flag that release 0.4 would refuse (spec B5, F1).
-func TestBehindWaitsForItsLevel(t *testing.T) {
+// A STATUS says that the executor is behind, at any feature level (spec B5).
+func TestBacklogIsReported(t *testing.T) {
 	f := newFlooded(t, message.RequestBundle)
 	f.order()
 
 	f.wait(60 * clock.Second)
 
-	require.False(t, f.statusMessage().Behind)
+	require.True(t, f.statusMessage().Behind)
 }

@@ -109,7 +109,7 @@ type Status struct {
 	Nonce     uint64
 	Echo      uint64
 	Mute      bool // the sender sends no more PREPAREs in the current view (spec R2)
-	Behind    bool // decided blocks have waited long for the sender's executor; only from BudgetLevel on (spec B5)
+	Behind    bool // decided blocks have waited long for the sender's executor (spec B5)
 }
 
 // PrePrepare proposes a block: its header and the chain that it extends (spec B2). It is not signed, since the

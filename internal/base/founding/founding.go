@@ -1,5 +1,5 @@
 // Package founding recognizes a cluster whose genesis differs from a given one only in its feature level. That happens
-// to programs that build their genesis with message.NewestLevel, which returns 2 in release 0.4 (spec F1).
+// to the stored clusters of programs that build their genesis with message.NewestLevel, which was 2 in release 0.4 (spec F1).
 //
 // Only a replica may adopt that level, and only from its own log. An abandoned cluster may have the same name and keys,
 // so all other parties are just told which level to write.

@@ -4,13 +4,10 @@ import (
 	"fmt"
 	"path"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // The rule: where the manual lists what the code or a release defines, the list is complete.
@@ -94,14 +91,6 @@ func TestManualChangelogHeadings(t *testing.T) {
 		headings := strings.Join(captures(`(?m)^###+ (.*)`, text), ", ")
 		require.Regexp(t, `^Before you upgrade(, Added)?(, Changed)?(, Fixed)?$`, headings, name)
 	}
-}
-
-func TestManualListsLevels(t *testing.T) {
-	var levels []string
-	for level := range int(message.NewestLevel()) + 1 {
-		levels = append(levels, strconv.Itoa(level))
-	}
-	require.Equal(t, levels, firstColumn(tableRows(t, "docs/upgrading.md", "Feature levels"), `(\d+)`))
 }
 
 // The guides leave the list of errors to go doc, so each exported error has a doc comment that begins with its name.

@@ -93,7 +93,6 @@ var kinds = []kind{
 	{name: "deliver-replies", do: deliverReplies, needs: hasBursts},
 	{name: "interrupt-scan", do: interruptScan},
 	{name: "compact", do: compact, needs: hasBursts},
-	{name: "enable-budget", do: each(enableBudget), needs: hasBursts},
 
 	{name: "await-version", do: awaitVersion, needs: keepsHistory},
 	{name: "drop-version-0", do: each(dropVersion0), needs: keepsHistory},
@@ -308,7 +307,7 @@ func fix(n *node, _ action) bool {
 	return true
 }
 
-// toggleHold restarts a replica with the other value of pbft.Config.HoldLevel.
+// toggleHold restarts a replica as if it were upgraded or downgraded. See config.Hold.
 func toggleHold(n *node, _ action) bool {
 	n.hold = !n.hold
 	n.stop()

@@ -198,8 +198,8 @@ func (c *cluster) endFaults() {
 
 func (c *cluster) served() bool { return c.clients.active.Load() == 0 }
 
-// converged reports whether the members have changed as planned, and all but the Byzantine ones run in the newest epoch
-// and have the same state.
+// converged reports whether the members have changed as planned, and all but the Byzantine ones run in the newest epoch,
+// at the newest feature level and with the same state.
 func (c *cluster) converged() bool {
 	var states []state
 	for _, n := range c.nodes {
@@ -207,7 +207,7 @@ func (c *cluster) converged() bool {
 			continue
 		}
 		p := n.running()
-		if p == nil || p.replica.Members().Epoch() != c.history.Epoch() {
+		if p == nil || p.replica.Members().Epoch() != c.history.Epoch() || p.replica.Status().Level.Current < message.NewestLevel() {
 			return false
 		}
 		states = append(states, p.app.state())

@@ -25,22 +25,19 @@ func (k clientKey) Sign(msg []byte) ([]byte, error) {
 	return k.Signer.Sign(msg)
 }
 
-// Clients sign long requests by digest only after level 1 has begun. Those requests are then read from the log after a
-// power failure, and fetched by a replica that missed the start of the level (spec X12, F5).
+// Long requests are signed by digest, and wait for level 1. They are then read from the log after a power failure, and
+// fetched by a replica that missed the start of the level (spec X12, F5).
 func TestDigestsAcrossTheStartOfALevel(t *testing.T) {
 	longtest.Slow(t)
-	cfg := config{Seed: 1, Replicas: 4, Interval: 2, Segment: 4 << 10, App: appVolatile, Padding: 300, Signed: true, Hold: []int{3}}
-	load, wait := action{Do: "load", N: 4}, action{Do: "wait", Ms: 31_000}
-	before := schedule{cfg, []action{load}}
-	r := run(t, before)
-	require.True(t, passed(t, before, r))
-	require.Zero(t, r.reached[reachByDigest])
-
-	across := schedule{cfg, []action{
-		load, {Do: "hold-level", On: []int{3}}, wait, {Do: "kill", On: []int{0}, Ms: 60_000}, load, load,
+	cfg := config{Seed: 1, Replicas: 4, Interval: 2, Segment: 4 << 10, App: appVolatile, Padding: 300, Signed: true, Hold: []int{2, 3}}
+	load := action{Do: "load", N: 4}
+	s := schedule{cfg, []action{
+		load, {Do: "kill", On: []int{0}, Ms: 60_000}, {Do: "hold-level", On: []int{2, 3}}, load, load,
 		{Do: "power-failure", On: []int{1, 2}}, load,
 	}}
-	r = run(t, across)
-	require.True(t, passed(t, across, r))
+
+	r := run(t, s)
+
+	require.True(t, passed(t, s, r))
 	require.Positive(t, r.reached[reachByDigest])
 }

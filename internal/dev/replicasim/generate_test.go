@@ -197,13 +197,15 @@ func (g *generator) drawFaultyMembers() {
 	}
 }
 
-// drawLevel draws a cluster that begins at the newest level, or one whose members agree to it sooner or later.
+// drawLevel draws a cluster that begins at the newest level, or one that rises to it at once or after an upgrade.
 func (g *generator) drawLevel() {
 	c := &g.config
-	switch g.IntN(3) {
-	case 0:
+	switch g.IntN(6) {
+	case 0, 1:
 		c.Level, c.Sessions = message.NewestLevel(), clientCount+g.IntN(6)
-	case 1:
+	case 2, 3:
+		c.Level = message.NewestLevel()
+	case 4:
 		c.Hold = some(g)
 	}
 }

@@ -374,16 +374,11 @@ func (n *node) adviseOnRemoval(err error) bool {
 	return c.lists[len(c.lists)-1].Index(message.ReplicaID(n.id)) < 0
 }
 
-// releaseLevel lets the feature level begin that the first change needs, if necessary without the faulty members (spec
-// F2, G3).
+// releaseLevel upgrades the replicas that hold the feature level back. The cluster must then reach the newest (spec F2).
 func (c *cluster) releaseLevel() {
-	if c.changed() || c.history.Epoch() > 0 || c.config.Level >= message.ChangeLevel {
-		return
-	}
-	alone := c.count((*node).faulty) > 0
-	for _, n := range c.nodes {
-		if n.hold || alone && !n.alone {
-			n.hold, n.alone = false, alone
+	for _, n := range c.machines {
+		if n.hold {
+			n.hold = false
 			n.stop()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/host"
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -54,8 +55,7 @@ type node struct {
 	program      program
 	bootstrap    bool
 	learn        bool
-	hold         bool
-	budget       bool // pbft.Config.BlockBudget
+	hold         bool // see config.Hold
 	alone        bool // pbft.Config.UpgradeWithoutOthers
 	again        uint64
 	startedAgain uint64 // Config.Again of the last start that succeeded
@@ -80,7 +80,6 @@ func newNode(c *cluster, id int) *node {
 	n := &node{cluster: c, id: id, key: c.key(id), bootstrap: true, hold: slices.Contains(c.config.Hold, id)}
 	n.program.wrong = slices.Contains(c.config.Wrong, id)
 	n.byzantine = slices.Contains(c.config.Byzantine, id)
-	n.budget = c.config.Bursts && (id >= c.config.Replicas || c.ancestry != nil)
 	n.replaceDisk()
 	c.network.SetAddress(n.key.Public(), n.address())
 	c.byKey.Store(n.key.Public(), n)
@@ -108,8 +107,11 @@ func (n *node) start() (*process, error) {
 	cfg := pbft.Config{
 		Genesis: c.genesis, Self: message.ReplicaID(n.id), Key: n.signer(), Connect: p.connect, Logger: c.logger(), Workers: 1,
 		Program: fmt.Sprint("version ", prog.version), Bootstrap: n.bootstrap, Learn: n.learn, Again: n.again,
-		KeepBytes: c.config.Keep, SnapshotEvery: c.config.Every, HoldLevel: n.hold, UpgradeWithoutOthers: n.alone,
-		BlockBudget: n.budget, Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
+		KeepBytes: c.config.Keep, SnapshotEvery: c.config.Every, UpgradeWithoutOthers: n.alone,
+		Epochs: n.certificates(), AllowBackup: func(key message.PublicKey) bool { return !c.clientKeys[key] },
+	}
+	if n.hold {
+		leveltest.Hold(&cfg)
 	}
 	cfg.Term = c.config.term()
 	cfg.Wall = n.wall()

@@ -85,14 +85,6 @@ func (a *app) notePostponed(b *pbft.Block) {
 	}
 }
 
-// enableBudget restarts a replica with pbft.Config.BlockBudget.
-func enableBudget(n *node, _ action) bool {
-	n.budget = true
-	n.stop()
-	n.cluster.tend()
-	return true
-}
-
 // compact submits operations until the running replicas have compacted all blocks that they have executed so far.
 func compact(c *cluster, _ action) bool {
 	if c.config.Keep == 0 {
@@ -111,12 +103,13 @@ func compact(c *cluster, _ action) bool {
 	return c.count(keeps) == 0
 }
 
-// rollingRestart returns the actions that take a cluster to the level of budgets, under load.
-func rollingRestart(replicas int) (actions []action) {
-	for i := range replicas {
-		actions = append(actions, action{Do: "burst", N: 1}, action{Do: "enable-budget", On: []int{i}})
+// rollingUpgrade has all founders hold the level, and returns the actions that upgrade them under load.
+func rollingUpgrade(c *config) (actions []action) {
+	for i := range c.Replicas {
+		c.Hold = append(c.Hold, i)
+		actions = append(actions, action{Do: "burst", N: 1}, action{Do: "hold-level", On: []int{i}})
 	}
-	return append(actions, action{Do: "wait", Ms: 2000})
+	return append(actions, action{Do: "wait", Ms: 4000}) // a second for each level
 }
 
 // generateBursts adds bursts to an ordinary schedule. The replies to half of them are lost during the next actions.
@@ -144,7 +137,7 @@ func generateBursts(seed uint64) schedule {
 	}
 	first := []action{{Do: "burst", N: 1, Ms: 100}} // opens the sessions
 	if c.Level < message.BudgetLevel {
-		first = rollingRestart(c.Replicas)
+		first = rollingUpgrade(c)
 	}
 	if !c.Lossy && g.percent(40) {
 		c.Restores = []int{len(first) + len(s.actions)*2/3}
@@ -173,14 +166,14 @@ func TestPostponementsThroughTheLifeOfACluster(t *testing.T) {
 				longtest.Only(t)
 			}
 			t.Parallel()
+			cfg.Seed, cfg.Replicas, cfg.Interval, cfg.Segment = 1, 4, 4, 4<<10
 			burst, settle := action{Do: "burst", N: 4, Ms: 500}, action{Do: "settle"}
-			actions := slices.Concat(rollingRestart(4), slices.Repeat([]action{burst}, 8), []action{
+			actions := slices.Concat(rollingUpgrade(&cfg), slices.Repeat([]action{burst}, 8), []action{
 				settle,
 				{Do: "lose-replies"}, burst, {Do: "kill", On: everyone}, settle,
 				{Do: "stop", On: []int{3}}, {Do: "lose-replies"}, burst, {Do: "compact"}, {Do: "load", N: 12},
 				{Do: "power-failure", On: everyone}, burst,
 			})
-			cfg.Seed, cfg.Replicas, cfg.Interval, cfg.Segment = 1, 4, 4, 4<<10
 			cfg.Padding = 3000
 			cfg.Bursts = true
 			cfg.Restores = []int{len(actions) - 1}

@@ -31,7 +31,7 @@ type config struct {
 	Sessions int    `json:"sessions,omitempty"` // size of the session table
 	Replies  int    `json:"replies,omitempty"`  // bytes of the reply cache
 	Bursts   bool   `json:"bursts,omitempty"`   // the schedule may exceed the budgets of blocks
-	Hold     []int  `json:"hold,omitempty"`     // replicas that begin with pbft.Config.HoldLevel
+	Hold     []int  `json:"hold,omitempty"`     // replicas that confirm no level at first, like those of 0.9 with hold_level
 	Signed   bool   `json:"signed,omitempty"`   // clients sign, as they always do if a replica is Byzantine
 	Crowd    int    `json:"crowd,omitempty"`    // further clients, which submit operations whenever the others do
 	Homes    bool   `json:"homes,omitempty"`    // clients trust one correct founder each

@@ -36,9 +36,7 @@ func (c *Cluster) Replace(ctx context.Context, old int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if known.Genesis.Level >= message.PlanLevel {
-		plan.Bind(steps, false)
-	}
+	plan.Bind(steps, false)
 	operator, err := twothirds.Dial(c.Genesis(), client.Config{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return 0, err

@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/host"
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
+	"github.com/twothirds-bft/twothirds/internal/dev/leveltest"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -90,12 +91,12 @@ func TestHowALargeBlockArrives(t *testing.T) {
 		tune  func(*pbft.Config)
 		want  [3]uint64
 	}{
-		"by default":         {2, func(*pbft.Config) {}, pieces},
-		"at level 1":         {1, func(cfg *pbft.Config) { cfg.HoldLevel = true }, whole},
-		"off at the primary": {2, func(cfg *pbft.Config) { cfg.NoDispersal = cfg.Self == 0 }, whole},
-		"off at the backups": {2, func(cfg *pbft.Config) { cfg.NoDispersal = cfg.Self != 0 }, pieces},
-		"a lying relay":      {2, behaving(1, "lying-relays"), pieces},
-		"too few pieces":     {2, behaving(0, "few-pieces"), pulled},
+		"by default":         {3, func(*pbft.Config) {}, pieces},
+		"at level 1":         {1, leveltest.Hold, whole},
+		"off at the primary": {3, func(cfg *pbft.Config) { cfg.NoDispersal = cfg.Self == 0 }, whole},
+		"off at the backups": {3, func(cfg *pbft.Config) { cfg.NoDispersal = cfg.Self != 0 }, pieces},
+		"a lying relay":      {3, behaving(1, "lying-relays"), pieces},
+		"too few pieces":     {3, behaving(0, "few-pieces"), pulled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -113,7 +114,7 @@ func TestPrimaryWithInvalidPiecesIsReplaced(t *testing.T) {
 	for _, name := range []string{"invalid-pieces", "many-roots"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				replicas, _ := disperse(t, 2, behaving(0, name))
+				replicas, _ := disperse(t, 3, behaving(0, name))
 				blamed := 0
 				for _, r := range replicas {
 					require.EqualValues(t, 1, r.Status().View)

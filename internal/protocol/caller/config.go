@@ -21,9 +21,9 @@ type Config struct {
 	Members  *message.Members  // until Caller.SetMembers
 	Home     message.PublicKey // the voter whose results need no second reply, or zero (spec H5)
 	Unsigned bool              // clients do not sign, so backups cannot forward requests (spec X6)
-	Level    uint32            // feature level of the genesis
+	Whole    bool              // no request is signed by its digest, because the cluster may stay at level 0 (spec X12)
 	Prefer   bool              // the driver sends Output.Prefer, so that only f+1 members reply (spec H1)
-	External bool              // the signer may be slow, and may refuse long messages (spec D4, X12)
+	External bool              // the signer may be slow (spec D4)
 
 	QuorumProofs bool // a Certification needs the signatures of a quorum (spec X3)
 

@@ -56,7 +56,6 @@ func (c *Caller) countRecheck(member int, r *message.Reply, now clock.Instant) {
 	s.recheck.disowned[member] = r.Code == message.ReplyRefused || r.Code == message.ReplyOK && r.Session != s.id
 	if c.power(func(i int) bool { return s.recheck.disowned[i] }) >= q.Weak() {
 		c.disowned, c.opener.needed = s.id, true
-		c.forgetLevel()
 		c.expire(s.id, now)
 	}
 }

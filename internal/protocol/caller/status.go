@@ -40,11 +40,9 @@ type MemberStatus struct {
 type report struct {
 	MemberStatus // except Usual, which route measures
 
-	epoch       message.Epoch // the newest epoch that it has announced
-	view        message.View  // the view that it has reported since then
-	level       uint32        // the feature level that it has reported last
-	belowDigest bool          // its answer to the latest askLevel was a level without signing by digest
-	relinked    bool          // it has not reported a view since its link came up
+	epoch    message.Epoch // the newest epoch that it has announced
+	view     message.View  // the view that it has reported since then
+	relinked bool          // it has not reported a view since its link came up
 }
 
 // Status returns a copy of the Caller's state and counters.

@@ -119,7 +119,7 @@ func (r *replica) signed(member int, q message.Request) *message.Requests {
 
 // support returns a member's statement that it supports level 1.
 func (r *replica) support(member int) *message.Requests {
-	s := message.Statement{Kind: message.StatementSupports, Level: 1, Number: 1}
+	s := message.Statement{Kind: message.StatementSupports, Level: 1, Alone: true, Number: 1}
 	return r.signed(member, s.Request(ring.Signer(member).Public()))
 }
 

@@ -5,7 +5,7 @@
 //	p := plan.New(history)
 //	err := p.Replace(3, message.Member{ID: p.NextID(), Key: key, Address: "10.0.0.5:7600"})
 //	steps, err := p.Steps()
-//	plan.Bind(steps, false) // from feature level 2 on
+//	plan.Bind(steps, false)
 package plan
 
 import (

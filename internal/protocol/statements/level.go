@@ -56,7 +56,7 @@ func (m *Member) collect(now clock.Instant, level uint32, keep func(message.Stat
 }
 
 // advertise returns the statement to send, if one is due. The member says that it supports a level, and confirms that
-// while enough others say so too. A confirmation thus shows that all ran a supporting program at one time (spec F2).
+// while a quorum says so too. It always says "alone", so that a member that is down holds nothing back (spec F2).
 func (m *Member) advertise(now clock.Instant, level uint32, decided message.Seq, repeat bool) ([]message.Request, error) {
 	own := &m.latest[m.self]
 	old, said := m.says(now, m.self, level)
@@ -111,17 +111,31 @@ func (m *Member) propose(now clock.Instant, level uint32, decided message.Seq) (
 	return []message.Request{r}, err
 }
 
-// longestLasting drops the confirmations that lapse first, for as long as the rest are sufficient. A faulty member
-// whose confirmation is not needed could otherwise shorten every request (spec F3).
+// longestLasting returns a sufficient set of confirmations from which none can be dropped, and drops those first that
+// lapse first. A faulty member whose confirmation is not needed could otherwise shorten every request, and one of all
+// members might not fit into a block (spec F3).
 func (m *Member) longestLasting(confirmations []message.Request) []message.Request {
-	for {
-		first := slices.MinFunc(confirmations, func(a, b message.Request) int { return cmp.Compare(a.Number, b.Number) }).Number
-		rest := slices.DeleteFunc(slices.Clone(confirmations), func(r message.Request) bool { return r.Number == first })
-		if !m.cfg.Members.MayRaiseLevel(rest) {
-			return confirmations
+	byLapse := slices.SortedStableFunc(slices.Values(confirmations), func(a, b message.Request) int { return cmp.Compare(a.Number, b.Number) })
+	for _, c := range byLapse {
+		rest := slices.DeleteFunc(slices.Clone(confirmations), func(r message.Request) bool { return r.Client == c.Client })
+		if m.cfg.Members.MayRaiseLevel(rest) {
+			confirmations = rest
 		}
-		confirmations = rest
 	}
+	return confirmations
+}
+
+// MayStayAtZero reports whether a cluster begins at level 0 with blocks that are too small for the confirmations of all
+// its founders. Every other cluster leaves that level once a quorum runs (spec F3, X12).
+func MayStayAtZero(g *message.Genesis) bool {
+	if g.Level > 0 {
+		return false
+	}
+	confirmation := message.Statement{Kind: message.StatementConfirms, Level: 1, Number: 1}.Request(message.PublicKey{})
+	confirmation.Sig = make([]byte, message.SignatureSize)
+	request := message.LevelRequest(message.PublicKey{}, slices.Repeat([]message.Request{confirmation}, len(g.Members)))
+	request.Sig = confirmation.Sig
+	return len(message.AppendBatch(nil, []message.Request{request})) > g.Limits().PayloadBytes
 }
 
 // Waits returns the members that hold back the level after the given one: those that do not say that they support it,

@@ -31,7 +31,6 @@ func TestEachLapseDoublesTheLifetime(t *testing.T) {
 // made theirs. A backup still submits the level, and its request outlasts several seconds of that load (spec F2, F3).
 func TestLevelBeginsUnderFastBlocks(t *testing.T) {
 	c := newCluster(t, 0)
-	c.alone = true
 	for i := range 40 {
 		if i < 3 {
 			c.upgrade(i + 1)
@@ -48,7 +47,6 @@ func TestLevelBeginsUnderFastBlocks(t *testing.T) {
 // F3).
 func TestShortConfirmationShortensNoRequest(t *testing.T) {
 	c := newCluster(t, 0)
-	c.alone = true
 	c.upgrade(1, 2, 3)
 	short := message.Statement{Kind: message.StatementConfirms, Level: 1, Alone: true, Number: 16 * 2}.Request(c.members.At(0).Key)
 	for range 4 {
@@ -63,7 +61,8 @@ func TestShortConfirmationShortensNoRequest(t *testing.T) {
 // quorum does, which the faulty member cannot lengthen (spec F2).
 func TestLaggingMemberConfirmsLikeTheOthers(t *testing.T) {
 	c := newCluster(t, 0)
-	c.alone, c.decided, c.lag[3] = true, 1000, 900
+	c.decided = 1000
+	c.lag[3] = 900
 	c.upgrade(1, 2, 3)
 	long := message.Statement{Kind: message.StatementConfirms, Level: 1, Number: 1 << 40}.Request(c.members.At(0).Key)
 	for range 4 {

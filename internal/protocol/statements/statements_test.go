@@ -21,7 +21,7 @@ type cluster struct {
 	lag     [4]message.Seq // by how many blocks each member is behind decided
 	oldest  clock.Instant  // when the members' oldest obligation arrived; zero if they have none
 
-	running   [4]*statements.Member // nil for a release without levels
+	running   [4]*statements.Member // nil for a member that makes no statements
 	confirmed [4]bool               // it has sent a confirmation
 	submitted []message.Request
 	signed    int
@@ -79,15 +79,14 @@ func (c *cluster) step(i int, m *statements.Member) {
 	}
 }
 
-// Nobody confirms while one member runs an older release. Once all are upgraded, the primary submits the level (spec
-// F2, F3).
-func TestLevelWaitsForAll(t *testing.T) {
+// Nobody confirms while only two members state their support. With a third, the primary submits the level (spec F2, F3).
+func TestLevelWaitsForAQuorum(t *testing.T) {
 	c := newCluster(t, 0)
-	c.upgrade(0, 1, 3)
+	c.upgrade(0, 3)
 	c.pass(10 * clock.Second)
 	require.Equal(t, [4]bool{}, c.confirmed)
-	require.Equal(t, 3, c.signed, "a statement that is repeated is signed once")
-	require.Equal(t, []message.ReplicaID{2}, c.running[0].Waits(c.now, 0))
+	require.Equal(t, 2, c.signed, "a statement that is repeated is signed once")
+	require.Equal(t, []message.ReplicaID{1, 2}, c.running[0].Waits(c.now, 0))
 
 	c.decided = 100
 	c.upgrade(2)
@@ -97,11 +96,11 @@ func TestLevelWaitsForAll(t *testing.T) {
 	require.True(t, c.table.Admissible(&c.submitted[0]))
 }
 
-// One member is upgraded and rolled back, and then the others are upgraded. The level does not begin (spec F2).
+// One member is upgraded and rolled back before a third is upgraded. The level does not begin (spec F2).
 func TestMemberThatWentBackHoldsTheLevel(t *testing.T) {
 	for _, reconnects := range []bool{false, true} {
 		c := newCluster(t, 0)
-		c.upgrade(0, 1, 2)
+		c.upgrade(0, 1)
 		c.pass(5 * clock.Second)
 		c.running[1] = nil
 		if reconnects {
@@ -113,14 +112,14 @@ func TestMemberThatWentBackHoldsTheLevel(t *testing.T) {
 		c.pass(10 * clock.Second)
 		require.Equal(t, [4]bool{}, c.confirmed, "reconnects: %v", reconnects)
 		require.Empty(t, c.submitted)
-		require.Equal(t, []message.ReplicaID{1}, c.running[0].Waits(c.now, 0))
+		require.Equal(t, []message.ReplicaID{1, 2}, c.running[0].Waits(c.now, 0))
 	}
 }
 
-// The last member is upgraded while the statement of one that has just stopped is still current (spec F2).
+// The third member is upgraded while the statement of one that has just stopped is still current (spec F2).
 func TestSupportIsNoConfirmation(t *testing.T) {
 	c := newCluster(t, 0)
-	c.upgrade(0, 1, 2)
+	c.upgrade(0, 1)
 	c.pass(5 * clock.Second)
 	c.running[1] = nil
 	c.upgrade(3)
@@ -129,16 +128,27 @@ func TestSupportIsNoConfirmation(t *testing.T) {
 	require.Empty(t, c.submitted)
 }
 
-// A quorum sets Alone. Its backups submit the level, since the primary runs an older release (spec F3).
+// The backups submit the level if the primary is silent (spec F3).
 func TestQuorumGoesOnAlone(t *testing.T) {
 	c := newCluster(t, 0)
-	c.upgrade(1)
-	c.upgrade(2, 3)
-	c.pass(10 * clock.Second)
-	require.Empty(t, c.submitted, "only two want that")
-	c.upgrade(1)
+	c.upgrade(1, 2, 3)
 	c.pass(3 * clock.Second)
 	require.NotEmpty(t, c.submitted)
+}
+
+// A request has no more confirmations than it needs, so that it fits into smaller blocks (spec F3).
+func TestRequestHasOnlyAQuorum(t *testing.T) {
+	c := newCluster(t, 0)
+	c.upgrade(0, 1, 2, 3)
+
+	c.pass(5 * clock.Second)
+
+	require.NotEmpty(t, c.submitted)
+	for _, r := range c.submitted {
+		confirmations, err := message.ParseBatch(r.Op)
+		require.NoError(t, err)
+		require.Len(t, confirmations.Requests, 3)
+	}
 }
 
 // A statement counts only on its signer's own link (spec F2).
@@ -207,9 +217,9 @@ func TestFirstPeriodIsWhole(t *testing.T) {
 	open := func(k byte) session.Outcome {
 		return c.order(message.Request{Type: message.RequestOpen, Client: message.PublicKey{k}, Number: 1})
 	}
-	c.upgrade(0, 1, 2)
+	c.upgrade(0, 1)
 	c.pass(60 * clock.Second)
-	c.upgrade(3)
+	c.upgrade(2)
 	c.pass(3 * clock.Second / 2)
 	use := message.Request{Client: message.PublicKey{10}, Session: open(10).Session, Number: 1, Awaited: 1}
 	require.Equal(t, session.Execute, c.order(use).Verdict)
@@ -229,13 +239,13 @@ func TestFirstPeriodIsWhole(t *testing.T) {
 // A faulty member gives and withdraws its support in turns. Correct members do not sign and broadcast each time.
 func TestFlappingMemberIsNotAmplified(t *testing.T) {
 	c := newCluster(t, 0)
-	c.upgrade(0, 1, 2)
+	c.upgrade(0, 1)
 	c.pass(2 * clock.Second)
 	c.signed = 0
 	for n := range uint32(1000) {
-		s := message.Statement{Kind: message.StatementSupports, Level: 1 + n%2, Number: 2}
+		s := message.Statement{Kind: message.StatementSupports, Level: 1 + n%2, Alone: true, Number: 2}
 		c.broadcast(3, &message.Requests{List: []message.Request{s.Request(c.members.At(3).Key)}})
-		for i, m := range c.running[:3] {
+		for i, m := range c.running[:2] {
 			c.step(i, m)
 		}
 	}
@@ -272,7 +282,8 @@ func TestWhichStatementsBeginALevel(t *testing.T) {
 		"about to lapse": {Kind: message.StatementConfirms, Level: 1, Number: 31},
 	} {
 		c := newCluster(t, 0)
-		c.upgrade(0, 1, 2)
+		c.upgrade(0, 1)
+		last.Alone = true
 		c.broadcast(3, &message.Requests{List: []message.Request{last.Request(c.members.At(3).Key)}})
 
 		c.pass(2 * clock.Second)

@@ -61,9 +61,8 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 
 // addWarnings adds the mistakes in a genesis that show only together with a replica's own files.
 func (f *Facts) addWarnings(n *setup.Node, settings *setup.Effective) {
-	if n.Genesis.Level < message.BudgetLevel && !settings.BlockBudget {
-		f.Add("warning", "blocks have no budget below feature level %[1]d, so one client could exhaust the replicas; "+
-			"write level = %[1]d in the genesis of a new cluster, or set block_budget on all members of one that has run", message.BudgetLevel)
+	if settings.HoldLevel || settings.BlockBudget {
+		f.Add("warning", "hold_level and block_budget have no effect, because every cluster rises to feature level 3 by itself; remove them")
 	}
 	if settings.Alone {
 		f.Add("warning", "upgrade_without_others is set, so an upgrade can begin without the last members and stop them; "+

@@ -26,7 +26,6 @@ func TestCheckWarns(t *testing.T) {
 	for _, c := range []struct{ old, text, says string }{
 		{`power = 1`, "power = 2", "the failure of replica 0 alone would stop the cluster"},
 		{`unsigned = false`, "unsigned = true", "could impersonate any client"},
-		{`level = \d`, "level = 2", "blocks have no budget"},
 		{`name = ".*"`, `name = "other"`, "the log was created with another genesis"},
 	} {
 		t.Chdir(t.TempDir())

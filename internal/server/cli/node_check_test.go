@@ -89,7 +89,6 @@ func TestCheckPrintsWhatRuns(t *testing.T) {
 		`term = "7s"; no_dispersal = true; window = 2`:                {Application: app, Term: 7 * time.Second, NoDispersal: true, Window: 2},
 		`timeout_min = "1s"; term = "1m0s"; keep = "2GiB"`:            {Application: app, TimeoutMin: time.Second, KeepBytes: 2 << 30},
 		`again = 2; accept_snapshot = 8; accept_results = 9`:          {Application: app, Again: 2, AcceptSnapshot: 8, AcceptResults: 9},
-		`hold_level = true; block_budget = true`:                      {Application: app, HoldLevel: true, BlockBudget: true},
 		`trust_clock = false`:                                         {Application: app, Wall: clock.SystemWall{}},
 		`# trust_clock is not set; # log_level is not set`:            {Application: app, Wall: struct{ clock.Wall }{}},
 		`never compacted; # state_memory is not set`:                  {Application: struct{ pbft.Application }{app}},
@@ -102,6 +101,19 @@ func TestCheckPrintsWhatRuns(t *testing.T) {
 		for part := range strings.SplitSeq(want, "; ") {
 			require.Contains(t, output, part)
 		}
+	}
+}
+
+// Stored files have the keys that held a feature level back.
+func TestCheckNamesKeysWithoutEffect(t *testing.T) {
+	configure := inTestnet(t)
+	for _, line := range []string{"hold_level = true", "block_budget = true"} {
+		configure(ownFiles + line)
+
+		status, output := runOnce(t, pbft.Config{Application: new(closer)}, nil, "--check")
+
+		require.Zero(t, status, output)
+		require.Contains(t, output, "hold_level and block_budget have no effect")
 	}
 }
 

@@ -30,10 +30,6 @@ func (p *plan) chooseGenesis() (err error) {
 	}
 	g.Origin.Nonce = p.chooseNonce()
 	p.Cluster = idOf(g)
-	if g.Level < message.NewestLevel() {
-		p.warn("the new cluster begins at feature level %d, as the old one did, and rises as far as every member's node.toml allows; "+
-			"level 3 needs block_budget = true", g.Level)
-	}
 	return nil
 }
 

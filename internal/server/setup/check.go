@@ -83,7 +83,7 @@ func (n *Node) asFile(cfg *pbft.Config) NodeFile {
 	f := n.Settings
 	f.Window, f.TimeoutMin, f.Term = cfg.Window, cfg.TimeoutMin, cfg.Term
 	f.Keep, f.Avoid = configfile.Size(cfg.KeepBytes), cfg.Avoid
-	f.Alone, f.HoldLevel, f.BlockBudget = cfg.UpgradeWithoutOthers, cfg.HoldLevel, cfg.BlockBudget
+	f.Alone = cfg.UpgradeWithoutOthers
 	f.AllowFewer, f.NoDispersal = cfg.AllowFewer, cfg.NoDispersal
 	f.Again, f.Accept, f.NewResults = cfg.Again, uint64(cfg.AcceptSnapshot), uint64(cfg.AcceptResults)
 	if !cfg.TrustSnapshot.IsZero() {

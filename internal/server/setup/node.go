@@ -56,15 +56,12 @@ type NodeFile struct {
 	// List of the ids of members that [should not lead](operations.md), with a voting power of at most f.
 	// Use the same list on all members. A reload applies a list that has changed, even if the program has set its own.
 	Avoid []message.ReplicaID `toml:"avoid,omitempty"`
-	// If a quorum sets this, the next feature level or [application version](application.md) activates without the members
-	// that do not support it.
+	// If a quorum sets this, the next [application version](application.md) activates without the members that do not
+	// support it.
 	Alone bool `toml:"upgrade_without_others,omitempty"`
-	// Prevents the next feature level, so that you can
-	// [go back to an older release](upgrading.md). A quorum that sets `upgrade_without_others`
-	// overrides it.
+	// Has no effect. It is accepted so that stored files load.
 	HoldLevel bool `toml:"hold_level,omitempty"`
-	// Agrees to [feature level 3](upgrading.md#feature-levels), which bounds the writes and results of each block. Upgrade
-	// all clients first. A cluster whose genesis has `level = 3`, as `testnet` writes it, does not need this key.
+	// Has no effect. It is accepted so that stored files load.
 	BlockBudget bool `toml:"block_budget,omitempty"`
 	// Uses the clock for [deadlines](time.md) even if the kernel does not report it as synchronized.
 	// That is implied if all members have loopback addresses.

@@ -51,8 +51,6 @@ func (n *Node) merge(cfg *pbft.Config) {
 
 	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || f.Alone
 	cfg.AllowFewer = cfg.AllowFewer || f.AllowFewer
-	cfg.HoldLevel = cfg.HoldLevel || f.HoldLevel
-	cfg.BlockBudget = cfg.BlockBudget || f.BlockBudget
 	cfg.NoDispersal = cfg.NoDispersal || f.NoDispersal
 
 	cfg.Again = max(cfg.Again, f.Again)

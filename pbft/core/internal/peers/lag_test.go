@@ -65,15 +65,16 @@ func TestAbsenceDoesNotCountAsPace(t *testing.T) {
 
 // A peer that lacks many bodies gets pieces again only when it is close, whatever it has decided (spec P4).
 func TestLaggingPeerGetsNoPieces(t *testing.T) {
-	c := newReplica(t, parttest.Options{N: 7, Self: 1, Level: message.PieceLevel})
+	c := newReplica(t, parttest.Options{N: 7, Self: 1})
 	wants := func(decided, tip message.Seq) bool {
 		c.sampleTip(decided, tip)
 		return c.WantsPiece(2, 1)
 	}
 
 	require.True(t, wants(200, 200))
-	require.True(t, wants(320, 200))
-	require.True(t, wants(340, 200), "release 0.4 may hold an interval more than it reports")
+	require.True(t, wants(208, 200))
+	require.True(t, wants(209, 200), "it lacked only eight blocks at the previous sample")
+	require.False(t, wants(340, 200))
 	require.False(t, wants(360, 200))
 	require.False(t, wants(380, 350))
 	require.True(t, wants(400, 380))

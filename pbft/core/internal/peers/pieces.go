@@ -25,18 +25,9 @@ func (t *Table) WantsPiece(i int, s message.Seq) bool {
 func (t *Table) judgePieces(l *lag, tip message.Seq) {
 	switch {
 	case !l.pulls:
-		l.pulls = tip+t.toleratedLag() < l.decided && t.Decided().Seq >= l.closingTo
+		l.pulls = tip+LagBlocks < l.decided && t.Decided().Seq >= l.closingTo
 	case tip >= l.decided || tip+LagBlocks >= t.Decided().Seq:
 		l.pulls = false
 		l.closingTo = t.Decided().Seq + 2*t.Interval
 	}
-}
-
-// toleratedLag returns by how many blocks a peer may lag and still get pieces. Release 0.4, which cannot run
-// BudgetLevel, reports the last block that it has accepted. That may be an interval below the last that it holds.
-func (t *Table) toleratedLag() message.Seq {
-	if t.Level() < message.BudgetLevel {
-		return t.Interval
-	}
-	return LagBlocks
 }
