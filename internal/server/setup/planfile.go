@@ -24,7 +24,7 @@ type Plan struct {
 }
 
 type planFile struct {
-	Cluster      string     `toml:"cluster"` // the id; Write abbreviates it, because release 0.3 requires that
+	Cluster      string     `toml:"cluster"` // the id, whole or abbreviated; Write abbreviates it
 	Count        int        `toml:"steps"`   // without it, a file that was cut between two steps would be a valid plan
 	Level        uint32     `toml:"level"`   // message.PlanLevel, or 0 for changes in the form of release 0.3
 	Forced       bool       `toml:"forced"`
