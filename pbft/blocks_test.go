@@ -123,7 +123,6 @@ func TestBlocksAreProven(t *testing.T) {
 // A subscription ends with its context or with the replica, and says why.
 func TestBlocksEnd(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
-		c.genesis.Level = message.NewestLevel() // so that no block is ordered to begin it
 		c.startAll()
 		c.blocks(0, 3)
 		read := func(ctx context.Context, r *pbft.Replica) (n int, last error) {

@@ -36,7 +36,7 @@ func inventOpenings(t *testing.T, door *message.Door, n int) transport.Frame {
 func TestMemberFlood(t *testing.T) {
 	longtest.Slow(t)
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
-		c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
+		c.genesis.Unsigned = false
 		for i := range 3 {
 			c.start(i, true)
 		}
@@ -73,7 +73,7 @@ func TestMemberFlood(t *testing.T) {
 // (spec D2).
 func TestClientFlood(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
-		c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
+		c.genesis.Unsigned = false
 		for i := range 4 {
 			c.start(i, true)
 		}

@@ -154,7 +154,6 @@ func TestRestartSkipsQueriesOfAbsentClients(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application = querier{cfg.Application, func(pbft.Query) ([]byte, error) { calls.Add(1); return nil, nil }}
 	}, func(t *testing.T, c *cluster) {
-		c.genesis.Level = message.NewestLevel()
 		c.startAll()
 		r := newRemote(t, c)
 		c.rest()

@@ -90,7 +90,6 @@ func TestToldResultsStay(t *testing.T) {
 func TestIdleReplicaSyncsItsResults(t *testing.T) {
 	for _, n := range []int{1, 4} {
 		inBubble(t, n, sell("1111"), func(t *testing.T, c *cluster) {
-			c.genesis.Level = message.BudgetLevel // no block follows to begin a level
 			c.startAll()
 			c.submit(0, "raise")
 			later(2 * time.Second)

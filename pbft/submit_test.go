@@ -197,6 +197,7 @@ func TestSubmitRefused(t *testing.T) {
 func TestSubmitAcrossEviction(t *testing.T) {
 	longtest.Slow(t)
 	inBubble(t, 4, func(cfg *pbft.Config) { cfg.Sessions = session.Config{Sessions: 1} }, func(t *testing.T, c *cluster) {
+		c.genesis.Level = 0 // later levels evict no member's session
 		c.startAll()
 		var done, expired atomic.Uint64
 		var wg sync.WaitGroup

@@ -30,7 +30,7 @@ type waster struct {
 // flood returns how many of its frames the replica has verified within a second. It sends a frame only after the previous
 // one is verified. With a backlog, the count would depend on how far the scheduler lets the reader run ahead of the loop.
 func (w waster) flood(t *testing.T, c *cluster) int {
-	c.genesis.Unsigned, c.genesis.Level = false, message.NewestLevel()
+	c.genesis.Unsigned = false
 	for i := range 3 {
 		c.start(i, true)
 	}
