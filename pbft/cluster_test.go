@@ -188,6 +188,10 @@ func (c *cluster) closeAll() {
 	}
 }
 
+// separateRequests makes requests so short that Submit can bundle only empty operations. It is for tests that need many
+// requests. Call it before the replicas start.
+func (c *cluster) separateRequests() { c.genesis.OpBytes = 13 }
+
 // load submits ops concurrently at replica i and waits for all results.
 func (c *cluster) load(i, ops int) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)

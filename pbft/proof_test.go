@@ -48,6 +48,7 @@ func TestBlocksShowDurableVotes(t *testing.T) {
 			c.logs[i] = logs[i]
 		}
 		logs[0].takes = 20 * time.Millisecond
+		c.separateRequests()
 		c.startAll()
 		bad, all := 0, 0
 		done := make(chan bool)

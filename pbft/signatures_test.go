@@ -22,6 +22,7 @@ func TestFewerSignaturesThanBlocks(t *testing.T) {
 		cfg.BlockRequests, cfg.Window = 1, 64
 	})
 	c.genesis.Interval = 128
+	c.separateRequests()
 	c.startAll()
 	c.load(0, 1) // opens the session
 	before := c.reps[0].Status()
@@ -54,6 +55,7 @@ func TestRequestsOfOneTimeShareABlock(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // else the loop may run beside the submitters
 	c := newCluster(t, 4, nil)
 	c.genesis.Interval, c.genesis.Unsigned = 128, true
+	c.separateRequests()
 	c.startAll()
 	c.load(0, 1) // opens the session
 	before := c.reps[0].Status().Decided.Seq

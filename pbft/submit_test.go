@@ -25,6 +25,7 @@ import (
 // Operations that are submitted at the same time share blocks, from the first on, when their session is not open yet.
 func TestSubmitsShareBlocks(t *testing.T) {
 	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		c.separateRequests()
 		c.startAll()
 		c.load(1, 900)
 		c.settle()
@@ -52,6 +53,7 @@ func TestSubmitOnceTheCoreKnows(t *testing.T) {
 			}
 			cfg.Application = &rogue{from: 2, execute: func(_ *pbft.Block, results [][]byte) [][]byte { <-gate; return results }}
 		}
+		c.separateRequests()
 		c.startAll()
 		time.Sleep(time.Second) // it has heard from the others, and takes part
 		before := c.reps[1].Status().Stats.Drops[core.DropEarly]

@@ -31,6 +31,8 @@ func (p *Proven) Point() message.Point {
 // the block above after. An application that calls Blocks gets the blocks that are available and then ErrReentrant
 // instead of waiting. The caller owns what is yielded, but successive blocks may share links and a certificate.
 //
+// A request may be a bundle of several operations, even one from Submit. Use message.Request.Ops to read them.
+//
 // A block proves what was ordered, and not what was executed. Any client can put an operation into a block that is never
 // executed, for example under a session that it has replaced. Blocks also have duplicates, fillers, and operations that a Budget
 // has postponed. So do not compute a state from their operations. To learn what was executed, use Results or the application's

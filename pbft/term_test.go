@@ -228,6 +228,7 @@ func TestSlowApplicationCausesOnlyHandovers(t *testing.T) {
 	}
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {
 		c.genesis.Interval = 2
+		c.separateRequests()
 		c.startAll()
 		c.rest()
 
