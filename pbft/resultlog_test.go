@@ -15,7 +15,6 @@ import (
 
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/core"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
 	memlog "github.com/twothirds-bft/twothirds/storage/memory"
 )
