@@ -121,8 +121,8 @@ var load = []*Attack{
 	},
 	{
 		ID: "A81", Name: "a primary with a goal",
-		About: "The primary omits the change that replaces it, one request, or a feature level that a quorum has " +
-			"chosen. Meanwhile it orders openings of invented clients, at any pace. Nothing that it orders extends " +
+		About: "The primary omits the change that replaces it, one request, or a feature level that a quorum " +
+			"supports. Meanwhile it orders openings of invented clients, at any pace. Nothing that it orders extends " +
 			"its term, so each task finishes within a term and a few timeouts (spec T8, F3, G5).",
 		Falls:  "excuses for the primary whose trigger costs it nothing",
 		Source: "a review of this engine", Oracles: []string{"I13"},

@@ -11,6 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/node"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // TB is the part of a test that a Driver uses: *testing.T, *testing.B, *rapid.T or Panic.
@@ -30,7 +31,8 @@ func (Panic) Helper() {}
 // Fatalf implements TB.
 func (Panic) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
-// Config selects the replica and its cluster. The zero value is member 0 of four.
+// Config selects the replica and its cluster. The zero value is member 0 of four. The cluster has the feature level of
+// a new one.
 type Config struct {
 	N      int      // members of power 1, with ids 0 to N-1; default 4
 	Powers []uint64 // of the members; if set, it determines N
@@ -78,15 +80,16 @@ func (cfg Config) withDefaults() Config {
 
 // Driver drives one replica and simulates its environment. It is not safe for concurrent use.
 type Driver struct {
-	t       TB
-	cfg     Config
-	ring    *cryptotest.Ring
-	genesis message.Genesis
-	members *message.Members
-	door    *message.Door
-	root    message.Point
-	bases   map[message.View]message.Point
-	names   names
+	t        TB
+	cfg      Config
+	ring     *cryptotest.Ring
+	genesis  message.Genesis
+	members  *message.Members
+	sessions session.Config
+	door     *message.Door
+	root     message.Point
+	bases    map[message.View]message.Point
+	names    names
 
 	signer crypto.Signer // of the replica
 	node   *node.Node    // nil while the replica is down
@@ -116,7 +119,7 @@ func New(t TB, cfg Config) *Driver {
 		t: t, cfg: cfg, ring: cryptotest.NewRing(1), bases: map[message.View]message.Point{}, now: clock.At(int64(clock.Second)),
 		signatures: map[string][]byte{}, decided: map[message.Seq]message.Digest{},
 	}
-	g := message.Genesis{Name: "emu", Interval: cfg.Interval}
+	g := message.Genesis{Name: "emu", Interval: cfg.Interval, Level: message.NewestLevel()}
 	for i, p := range cfg.Powers {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: d.ring.Signer(i).Public(), Power: p})
 	}
@@ -126,6 +129,8 @@ func New(t TB, cfg Config) *Driver {
 		t.Fatalf("emu: replica %d is not a member", cfg.Self)
 	}
 	d.genesis, d.members, d.signer, d.root = g, members, d.ring.Signer(int(cfg.Self)), message.Root(cluster)
+	d.sessions, err = session.Config{}.Agreed(&g)
+	d.must(err)
 	d.door = message.NewDoor(cluster, members, d.ring.Verifier(), true, g.Limits())
 	d.names = newNames(d.root)
 	d.boot(true)

@@ -179,7 +179,7 @@ func TestServes(t *testing.T) {
 func TestWhatItSendsIsSound(t *testing.T) {
 	d := emu.New(t, emu.Config{Self: 1})
 	g := d.Genesis()
-	plain := checker.Genesis{Name: g.Name, Interval: uint64(g.Interval), Signed: !g.Unsigned}
+	plain := checker.Genesis{Name: g.Name, Interval: uint64(g.Interval), Signed: !g.Unsigned, Level: g.Level}
 	for _, m := range g.Members {
 		plain.Members = append(plain.Members, checker.Member{ID: uint32(m.ID), Key: m.Key, Power: m.Power})
 	}

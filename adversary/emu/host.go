@@ -34,7 +34,7 @@ func (d *Driver) boot(first bool) {
 	n, err := node.New(node.Config{
 		Core: core.Config{
 			Self: d.cfg.Self, Members: d.members, Root: d.root, Interval: d.cfg.Interval, Window: d.cfg.Window,
-			BlockRequests: d.cfg.Batch, TimeoutFloor: d.cfg.TimeoutFloor, TimeoutCap: d.cfg.TimeoutCap,
+			BlockRequests: d.cfg.Batch, TimeoutFloor: d.cfg.TimeoutFloor, TimeoutCap: d.cfg.TimeoutCap, Sessions: d.sessions,
 		},
 		Sign:        func(m message.Signed) (message.Verified, error) { return d.door.Sign(d.signer, d.cfg.Self, m) },
 		SignRequest: func(q *message.Request) error { return d.door.SignRequest(d.signer, q) },
@@ -48,7 +48,7 @@ func (d *Driver) boot(first bool) {
 // newExecutor returns an executor at block 0. Its application keeps a hash of the executed blocks.
 func (d *Driver) newExecutor() *exec.Executor {
 	var state message.Digest
-	x := exec.New(exec.Config{Cluster: d.door.Cluster(), Members: d.members, Key: d.signer.Public(), Interval: d.cfg.Interval, App: exec.App{
+	x := exec.New(exec.Config{Cluster: d.door.Cluster(), Members: d.members, Key: d.signer.Public(), Interval: d.cfg.Interval, Sessions: d.sessions, App: exec.App{
 		Execute: func(b exec.Batch) [][]byte {
 			state = state.Extend(b.Point.Chain)
 			return make([][]byte, b.Operations())

@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // World describes the model to explore: four replicas of equal power, one of them Byzantine. Zero fields mean the
@@ -82,25 +83,28 @@ const interval = 64
 
 // cluster holds the configuration that all replicas of a model share, and all keys.
 type cluster struct {
-	ring    *cryptotest.Ring
-	door    *message.Door
-	members *message.Members
-	root    message.Point
-	checker *checker.Checker
+	ring     *cryptotest.Ring
+	door     *message.Door
+	members  *message.Members
+	root     message.Point
+	checker  *checker.Checker
+	sessions session.Config
 }
 
 // newCluster returns the same cluster every time. It makes no random choices, so signatures and digests are
 // reproducible.
 func newCluster() *cluster {
 	c := &cluster{ring: cryptotest.NewRing(1)}
-	g := message.Genesis{Name: "explored", Interval: interval, Unsigned: true}
-	same := checker.Genesis{Name: g.Name, Interval: uint64(g.Interval)}
+	g := message.Genesis{Name: "explored", Interval: interval, Unsigned: true, Level: message.NewestLevel()}
+	same := checker.Genesis{Name: g.Name, Interval: uint64(g.Interval), Level: g.Level}
 	for i := range replicas {
 		key := c.ring.Signer(i).Public()
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: key, Power: 1})
 		same.Members = append(same.Members, checker.Member{ID: uint32(i), Key: key, Power: 1})
 	}
 	id, members, err := g.Cluster()
+	must(err)
+	c.sessions, err = session.Config{}.Agreed(&g)
 	must(err)
 	verifier := c.ring.Verifier()
 	c.door, c.members, c.root = message.NewDoor(id, members, verifier, !g.Unsigned, g.Limits()), members, message.Root(id)
@@ -115,6 +119,7 @@ func newCluster() *cluster {
 func (c *cluster) config(id int) core.Config {
 	return core.Config{
 		Self: message.ReplicaID(id), Members: c.members, Root: c.root, Interval: interval, Window: interval, BlockRequests: 1,
+		Sessions: c.sessions,
 	}
 }
 

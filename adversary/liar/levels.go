@@ -6,10 +6,10 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Levels lists the behaviours that attack feature levels (spec F3, F5, X12). They have an effect only if the replicas
-// support levels.
+// Levels lists the behaviours that attack feature levels (spec F3, F5, X12). The first two have an effect only in a
+// cluster that begins below the newest level.
 var Levels = []Behaviour{
-	{"lapsed-level", "holds a feature level back, and then requests it with confirmations that have expired or are about to; breaks replicas that do not compare them with the block", "spec F3", newLapsedLevel},
+	{"lapsed-level", "requests a feature level with confirmations that have expired or are about to; breaks replicas that do not compare them with the block", "spec F3", newLapsedLevel},
 	{"premature", "sends and proposes requests whose feature level may not have begun; breaks replicas that check only their signatures", "spec F5", newPremature},
 	{"relabel", "forwards requests, and then copies that name the other form of signature; breaks signature caches that ignore the form", "spec X12", newRelabel},
 }

@@ -14,6 +14,7 @@ var simplest = map[string]int64{
 	"decisions": 1, "clients": 1, "ahead": 1, "ops_block": 1, // 0 is the default, which is larger
 	"replicas": keep, "seed": keep, "links.delay_min": keep, "links.delay_max": keep, // changed by phases of their own
 	"name": keep, "about": keep, "beyond_f": keep, // describe the scenario
+	"levels.first": keep, "levels.period": keep, // a lower level adds a rise, and the zero value names no level
 	"rules.nth": keep, // 0 selects more messages
 }
 

@@ -49,7 +49,7 @@ func (s *shrinker) bare() bool {
 }
 
 // size names the fields that bare keeps.
-var size = []string{"name", "about", "seed", "replicas", "decisions", "interval", "window", "beyond_f", "limit"}
+var size = []string{"name", "about", "seed", "replicas", "decisions", "interval", "window", "beyond_f", "limit", "levels"}
 
 // constantDelays makes link delays constant and removes other delays, or does only one of the two.
 func (s *shrinker) constantDelays() {

@@ -13,7 +13,7 @@ import (
 // claimedLagMatters reports whether a run changes if one backup claims to be behind.
 func claimedLagMatters(t *testing.T) bool {
 	trace := func(behaviour string) uint64 {
-		r := sim.Play(sim.Scenario{Levels: budgetLevel, Byzantine: []sim.Liar{{Replica: 2, Behaviour: behaviour}}})
+		r := sim.Play(sim.Scenario{Byzantine: []sim.Liar{{Replica: 2, Behaviour: behaviour}}})
 		require.Nil(t, r.Failure)
 		return r.Hash
 	}
@@ -33,7 +33,7 @@ const backlogMost = 2048/256 + 12
 // largest number of blocks that the primary has proposed and not executed.
 func floodOverdue() (r *sim.Result, backlog int) {
 	sc := sim.Scenario{
-		Levels: budgetLevel, Interval: 64, Window: 32, ExecMax: 60 * clock.Millisecond, Load: 2 * clock.Second, Limit: 4 * clock.Second,
+		Interval: 64, Window: 32, ExecMax: 60 * clock.Millisecond, Load: 2 * clock.Second, Limit: 4 * clock.Second,
 		Byzantine: []sim.Liar{{Replica: 2, Behaviour: "false-behind"}},
 		Floods:    []sim.Flood{{Kind: sim.FloodCostly, Keys: 2, Every: 10 * clock.Millisecond, To: 2 * clock.Second, Forwarded: true, Overdue: true}},
 	}
@@ -58,7 +58,7 @@ func TestOverdueFloodBuildsNoBacklog(t *testing.T) {
 // that a backup has accepted and not executed.
 func fillWindow() (r *sim.Result, backlog int) {
 	sc := sim.Scenario{
-		Levels: budgetLevel, Interval: 64, Window: 32, ExecMax: 60 * clock.Millisecond, Load: clock.Second, Limit: 4 * clock.Second,
+		Interval: 64, Window: 32, ExecMax: 60 * clock.Millisecond, Load: clock.Second, Limit: 4 * clock.Second,
 		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "fill-window"}},
 	}
 	r = sim.Play(sc, sim.WithObserver(func(w *sim.World, _ int) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // This file draws what a Byzantine replica does. Most combine several behaviours, so that few runs cover them all.
@@ -51,8 +52,8 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 		attacks []liar.Behaviour
 	}{
 		{true, 4, liar.Directed},
-		{s.hasLevels(), 4, liar.Levels},
-		{s.hasLevels() && s.Levels.First < s.newestLevel(), 50, liar.Levels},
+		{true, 4, liar.Levels},
+		{s.Levels.First < message.NewestLevel(), 50, liar.Levels},
 		{len(s.Changes) > 0, 50, liar.Changing},
 		{s.Costly, 50, liar.Postponing},
 		{s.Prefer, 50, liar.Repliers},

@@ -23,7 +23,7 @@ func confirmed(behaviour string) sim.Scenario {
 func TestAttacksOnAnswers(t *testing.T) {
 	longtest.Slow(t)
 	for _, b := range liar.Confirming {
-		for _, levels := range []sim.Levels{{}, {Period: clock.Second, First: 1}} {
+		for _, levels := range []sim.Levels{{Period: clock.Second}, {}} {
 			sc := confirmed(b.Name)
 			sc.Levels = levels
 
@@ -39,7 +39,7 @@ func TestAttacksOnAnswers(t *testing.T) {
 // misledVoter returns a scenario in which three founders give up their votes, while the fourth hears only the thief of their keys.
 func misledVoter() sim.Scenario {
 	return sim.Scenario{
-		Replicas: 7, Joiners: 3, Interval: 2, Decisions: 10, Levels: sim.Levels{Period: clock.Second, First: 1},
+		Replicas: 7, Joiners: 3, Interval: 2, Decisions: 10,
 		Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4, 5, 6}}, {Voters: []int{3, 4, 5, 6}, Observers: []int{0, 1, 2}}},
 		Misled:  []int{3}, Reads: true, CertifiedReads: true,
 	}

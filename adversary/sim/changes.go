@@ -80,8 +80,7 @@ func (c *checks) changes(failed []int) {
 	for i, x := range s.Changes {
 		c.key = fmt.Sprintf("changes[%d]", i)
 		all := slices.Concat(x.Voters, x.Observers)
-		c.must(s.hasLevels(), "members change only from feature level 1 on; set levels.period, and levels.first = 1")
-		c.must(!x.Forced && !x.Leaked || !x.Plain && s.newestLevel() >= message.PlanLevel, "only a step of a plan can be forced or leak; set levels.first = 2, and remove plain")
+		c.must(!x.Forced && !x.Leaked || !x.Plain, "only a step of a plan can be forced or leak; remove plain")
 		c.replicas("a change", all)
 		c.must(len(x.Voters) > 0 && len(set(slices.Clone(all))) == len(all), "a change needs at least one voter, and must name each replica once")
 		for _, r := range all {
@@ -301,7 +300,6 @@ func (g *gen) planChanges() {
 		s.Interval = 1 + int(g.draw("interval", 4))
 		s.Window = min(s.Window, s.Interval)
 	}
-	g.supportLevel(message.ChangeLevel)
 }
 
 // replicasMost is the number of replicas at which the generator adds no more.

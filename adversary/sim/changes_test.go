@@ -14,12 +14,12 @@ import (
 // replacement returns a scenario in which replica 4 replaces the first primary.
 func replacement() sim.Scenario {
 	return sim.Scenario{
-		Replicas: 5, Joiners: 1, Decisions: 1, Clients: 1, Interval: 2, Burst: true, SyncMax: clock.Millisecond, Levels: sim.Levels{Period: clock.Second, First: 1},
+		Replicas: 5, Joiners: 1, Decisions: 1, Clients: 1, Interval: 2, Burst: true, SyncMax: clock.Millisecond,
 		Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4}}, {Voters: []int{1, 2, 3, 4}, Observers: []int{0}}, {Voters: []int{1, 2, 3, 4}}},
 	}
 }
 
-// Members change under all other faults, also with compaction, new versions, fixed applications and upgrades (spec G1
+// Members change under all other faults, also with compaction, new versions, fixed applications and rising levels (spec G1
 // to G12).
 func TestMembersChange(t *testing.T) {
 	longtest.Slow(t)
@@ -84,7 +84,6 @@ func TestMemberSleepsThroughEpochs(t *testing.T) {
 
 func TestInvalidChanges(t *testing.T) {
 	for want, change := range map[string]func(*sim.Scenario){
-		"only from feature level 1": func(s *sim.Scenario) { s.Levels = sim.Levels{} },
 		"must join as an observer":  func(s *sim.Scenario) { s.Changes = s.Changes[1:] },
 		"must become an observer":   func(s *sim.Scenario) { s.Changes[1].Observers = nil },
 		"cannot return":             func(s *sim.Scenario) { s.Changes = append(s.Changes, s.Changes[1]) },

@@ -20,7 +20,6 @@ func (g *gen) withBudget() {
 	if s.Costly || len(s.Mistakes) > 0 {
 		return
 	}
-	g.supportLevel(message.BudgetLevel)
 	s.Costly = true
 	s.ChargeFactor = sharedBytes >> g.draw("charge-factor", 5)
 	s.OpsBlock += int(g.draw("ops", 6))

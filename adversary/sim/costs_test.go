@@ -11,8 +11,6 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-var budgetLevel = sim.Levels{Period: clock.Second, First: message.BudgetLevel}
-
 // All invariants hold while blocks postpone operations (spec X14, X15).
 func TestPostponements(t *testing.T) {
 	longtest.Slow(t)
@@ -23,7 +21,7 @@ func TestPostponements(t *testing.T) {
 // forgetful loses many replies, and its cache drops most of them before their clients ask again.
 func forgetful() sim.Scenario {
 	return sim.Scenario{
-		Levels: budgetLevel, Costly: true, ReplyBytes: 512, Clients: 4, Bundle: 4, OpsBlock: 8, Decisions: 60, Burst: true,
+		Costly: true, ReplyBytes: 512, Clients: 4, Bundle: 4, OpsBlock: 8, Decisions: 60, Burst: true,
 		Heal: 60 * clock.Second, Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{"REPLY"}, Percent: 50}},
 	}
 }
@@ -39,7 +37,7 @@ func TestPostponementOutlastsResults(t *testing.T) {
 // restarting has two power failures between checkpoints, so that durable applications resume from their metas.
 func restarting() sim.Scenario {
 	return sim.Scenario{
-		Levels: budgetLevel, Costly: true, Bundle: 4, Interval: 16, Decisions: 60, Burst: true, Heal: clock.Second,
+		Costly: true, Bundle: 4, Interval: 16, Decisions: 60, Burst: true, Heal: clock.Second,
 		Crashes: []sim.Crash{{All: true, At: 40 * ms, Down: ms}, {All: true, At: 120 * ms, Down: ms}},
 	}
 }
@@ -54,7 +52,7 @@ func TestPostponementOutlastsRestarts(t *testing.T) {
 func TestPostponementOutlastsStateTransfer(t *testing.T) {
 	longtest.Slow(t)
 	r := sim.Play(sim.Scenario{
-		Levels: budgetLevel, Costly: true, Bundle: 4, Interval: 2, Keep: 2, Until: 160, Burst: true, Heal: clock.Second,
+		Costly: true, Bundle: 4, Interval: 2, Keep: 2, Until: 160, Burst: true, Heal: clock.Second,
 		Crashes: []sim.Crash{{Replica: 3, At: 10 * ms, Down: 900 * ms}},
 	})
 	require.Nil(t, r.Failure)

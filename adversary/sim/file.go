@@ -69,6 +69,9 @@ func parse(name string, b []byte, with []Option) (s Scenario, about *configfile.
 	if err != nil {
 		return Scenario{}, nil, fileError{err}
 	}
+	if s.Levels == (Levels{}) && (about.Has("levels") || about.Has("levels.first")) {
+		s.Levels.Period = defaultPeriod // the table names level 0, which the zero value does not
+	}
 	var w World
 	for _, o := range with {
 		o(&w)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A file that has no effect or is invalid is refused, and the error names the line.
@@ -69,7 +70,7 @@ func TestReadScenarioWarns(t *testing.T) {
 func TestScenarioWithIgnoredKeys(t *testing.T) {
 	text, err := os.ReadFile("testdata/saved-by-0.9.toml")
 	require.NoError(t, err)
-	for _, key := range []string{"older", "older_reads", "upgrade"} {
+	for _, key := range []string{"older", "older_reads", "upgrade", "newest", "alone"} {
 		require.Contains(t, string(text), "\n"+key+" = ")
 	}
 
@@ -79,5 +80,25 @@ func TestScenarioWithIgnoredKeys(t *testing.T) {
 
 	require.Zero(t, sc.Genesis().Level)
 	require.Nil(t, r.Failure)
-	require.Positive(t, r.Marks["next feature level"])
+	require.EqualValues(t, message.NewestLevel(), r.Marks["next feature level"])
+}
+
+// Only a file without the table levels begins at the level of a new cluster. Writing a scenario keeps its level.
+func TestLevelOfAFile(t *testing.T) {
+	for text, want := range map[string]uint32{
+		"seed = 1\n":                     message.NewestLevel(),
+		"[levels]\n":                     0,
+		"[Levels]\nfirst = 0\n":          0,
+		"levels.first = 0\n":             0,
+		"levels = { period = \"2s\" }\n": 0,
+		"levels = { first = 2 }\n":       2,
+	} {
+		sc, err := sim.ParseScenario([]byte(text))
+		require.NoError(t, err, text)
+		back, err := sim.ParseScenario(sc.TOML())
+		require.NoError(t, err, text)
+
+		require.Equal(t, want, sc.Genesis().Level, text)
+		require.Equal(t, want, back.Genesis().Level, text)
+	}
 }

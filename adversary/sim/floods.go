@@ -104,7 +104,6 @@ func (f *flood) request(liar *host) message.Request {
 
 // flood adds a Flood against a small session table.
 func (g *gen) flood() {
-	g.supportLevel(1)
 	if g.s.Sessions == 0 {
 		g.s.Sessions = g.s.Clients + int(g.draw("spare", 4))
 	}

@@ -60,7 +60,8 @@ func (c *collusion) changeMembers() {
 	all := c.Perm(c.Replicas)
 	slices.Sort(all)
 	last := len(all) - 1
-	c.Joiners, c.Interval, c.Levels = 1, 4, sim.Levels{Period: 500 * ms, First: 1}
+	c.Joiners = 1
+	c.Interval = 4
 	c.Changes = []sim.Change{{Voters: all[:last], Observers: all[last:]}, {Voters: all}}
 	c.begin += 1500 * ms
 }

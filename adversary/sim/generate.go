@@ -3,7 +3,6 @@ package sim
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -112,22 +111,16 @@ func (g *gen) finish() {
 	if s.Load > 0 { // fast links would only fill that time with more blocks
 		s.Links.DelayMax = max(s.Links.DelayMax, 15*clock.Millisecond)
 	}
-	if s.Sessions > 0 && s.hasLevels() && slices.ContainsFunc(s.Byzantine, keepsASession) {
-		g.supportLevel(2) // which reserves sessions (spec X13); at level 1, a full table locks the other clients out (spec X11)
-	}
 	if slices.ContainsFunc(s.Rules, losesVotes) {
 		// Each block may have to wait for a retransmitted vote, and each operation may get a block of its own.
 		s.Limit = cmp.Or(s.Limit, defaultLimit+clock.Duration(s.Clients*s.Ahead)*clock.Second)
 		s.Limit += clock.Duration(s.Until) * clock.Second
 	}
-	s.Unsigned = chance(g.src, "unsigned", 20) && len(s.Byzantine) == 0 && s.Levels.First == s.Levels.Newest
+	s.Unsigned = chance(g.src, "unsigned", 20) && len(s.Byzantine) == 0
 	g.drawTerm()
 	g.drawFormsOfChanges()
 	g.forwardFloods()
 }
-
-// keepsASession reports whether a Byzantine replica keeps opening the session of an invented client, which is then never idle.
-func keepsASession(l Liar) bool { return strings.Contains(l.Behaviour, "cut-terms") }
 
 // drawTerm gives most runs the shortest term, because few last for more than a few seconds. No run with a Byzantine
 // replica keeps the default, which would take long to simulate under a censoring primary.

@@ -393,9 +393,8 @@ func (g *gen) load() {
 	}
 	g.s.Burst, g.s.Wide = false, true
 	g.s.Clients, g.s.Ahead = 4, 2
-	if g.s.hasLevels() { // a full table keeps new clients waiting for as long as its sessions are in use (spec X11)
-		g.s.Sessions, g.s.Floods = 0, nil
-	}
+	g.s.Sessions = 0 // a full table keeps new clients waiting for as long as its sessions are in use (spec X11)
+	g.s.Floods = nil
 }
 
 // vote draws PREPARE or COMMIT.

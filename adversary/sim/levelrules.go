@@ -28,7 +28,7 @@ const supportLasts = 3 * statementRepeat
 
 // noteSupport records the statements that a replica receives from their signers. A HELLO voids them.
 func (h *host) noteSupport(v message.Verified) {
-	if !h.w.sc.hasLevels() || v.FromClient() {
+	if v.FromClient() {
 		return
 	}
 	switch m := v.Message().(type) {

@@ -8,28 +8,30 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Levels enables feature levels and the ticks that age the session table (spec F1, X11). If Period is 0, all replicas
-// behave like a release without feature levels.
+// Levels sets the feature level at which a cluster begins, and the period of its session table (spec F1, X11). With the
+// zero value, or in a file without this table, the cluster begins at the level of a new one. Otherwise it begins at
+// First, even if that is 0, and rises to the newest level during the run.
 type Levels struct {
-	Period clock.Duration `toml:"period,omitempty,omitzero"` // minimum length of a period of the session table
-	First  uint32         `toml:"first,omitempty,omitzero"`  // feature level of the genesis
-	Newest uint32         `toml:"newest,omitempty,omitzero"` // highest level that the replicas support; at least 1 and first
-	Alone  bool           `toml:"alone,omitempty,omitzero"`  // a quorum may raise the level without waiting for all members
+	Period clock.Duration `toml:"period,omitempty,omitzero"` // minimum length of a period of the session table; default 1 s
+	First  uint32         `toml:"first,omitempty,omitzero"`  // feature level of the genesis; 0 if this table omits it
 }
 
-func (s *Scenario) hasLevels() bool { return s.Levels.Period > 0 }
+const defaultPeriod = clock.Second
 
-func (s *Scenario) newestLevel() uint32 { return max(s.Levels.Newest, s.Levels.First, 1) }
+func (l Levels) withDefaults() Levels {
+	if l == (Levels{}) {
+		l.First = message.NewestLevel()
+	}
+	l.Period = cmp.Or(l.Period, defaultPeriod)
+	return l
+}
 
 // statementRepeat is shorter than in production, because most runs last only a few seconds.
 const statementRepeat = floor / 2
 
 // statements returns what the replica says about levels and periods. A Byzantine one ticks as often as it can.
 func (h *host) statements() node.Statements {
-	if !h.w.sc.hasLevels() {
-		return node.Statements{Repeat: statementRepeat, Period: worldMost}
-	}
-	s := node.Statements{Newest: h.w.sc.newestLevel(), Repeat: statementRepeat, Period: h.w.sc.Levels.Period}
+	s := node.Statements{Newest: message.NewestLevel(), Repeat: statementRepeat, Period: h.w.sc.Levels.Period}
 	if h.faulty {
 		s.Period = 0
 	}
@@ -63,35 +65,26 @@ func (h *host) submit(m *message.Requests) {
 // until its level has begun, and the client sends it again (spec F5). Only the first client waits for the level, so that
 // blocks of level 0 have operations too.
 func (c *simClient) chooseForm(r *message.Request) {
-	waits := !c.w.sc.hasLevels() || c.id == 0 && c.w.oracle.sessions.level < message.DigestLevel
+	waits := c.id == 0 && c.w.oracle.sessions.level < message.DigestLevel
 	r.ByDigest = r.ByDigest || r.Count() > 0 && r.Number%2 == 1 && !waits
 }
 
 // awaitsLevel reports whether the next level has yet to begin although a quorum of correct voters runs (F3).
 func (w *World) awaitsLevel() bool {
-	if !w.sc.hasLevels() || w.oracle.sessions.level >= w.sc.newestLevel() {
+	if w.oracle.sessions.level == message.NewestLevel() {
 		return false
 	}
 	e := w.oracle.epochs[w.operator.epochs.Epoch()]
 	return e.powerIf(func(r int) bool { return w.hosts[r].available() }) >= e.quorum()
 }
 
-// drawLevels lets most clusters begin at the newest feature level, as a new one does. Of the others, most rise during
-// the run, and some have a release that supports few levels or none.
+// drawLevels lets the cluster begin at the level of a new one, unless the run has the kind "rise". Most of those runs
+// begin at level 0, and so pass through all levels.
 func (g *gen) drawLevels() {
-	newest := message.NewestLevel()
-	l := Levels{Period: clock.Duration(100+g.draw("period", 900)) * clock.Millisecond, First: newest, Newest: newest}
-	if g.has["rise"] {
-		l.First = oneOf(g.src, "first", 0, uint32(g.draw("level", uint64(newest))))
-	}
-	g.s.Levels = l
-}
-
-// supportLevel makes sure that the replicas support a feature level. If the cluster begins below it, no single member
-// can hold it back.
-func (g *gen) supportLevel(level uint32) {
 	l := &g.s.Levels
-	l.Period = cmp.Or(l.Period, clock.Second)
-	l.Newest = max(l.Newest, level)
-	l.Alone = l.Alone || l.First < level
+	l.Period = clock.Duration(100+g.draw("period", 900)) * clock.Millisecond
+	l.First = message.NewestLevel()
+	if g.has["rise"] {
+		l.First = oneOf(g.src, "first", 0, uint32(g.draw("level", uint64(l.First))))
+	}
 }

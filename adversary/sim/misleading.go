@@ -62,7 +62,6 @@ func (g *gen) addObserver(at clock.Duration) bool {
 	last := s.epochs()[len(s.Changes)]
 	s.Changes = append(s.Changes, Change{Voters: slices.Clone(last.Voters), Observers: append(slices.Clone(last.Observers), s.Replicas), At: at})
 	s.Replicas, s.Joiners = s.Replicas+1, s.Joiners+1
-	g.supportLevel(message.ChangeLevel)
 	return true
 }
 

@@ -15,7 +15,6 @@ import (
 
 // withDispersal turns dispersal on.
 func (g *gen) withDispersal() {
-	g.supportLevel(message.PieceLevel)
 	s := &g.s
 	s.Dispersal = true
 	if s.OpBytes == 0 && chance(g.src, "large", 10) { // so that the core asks for dispersal

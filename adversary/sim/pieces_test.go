@@ -7,13 +7,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
-	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 func dispersing(byzantine ...sim.Liar) sim.Scenario {
-	return sim.Scenario{Dispersal: true, Levels: sim.Levels{Period: clock.Second, First: message.PieceLevel}, Byzantine: byzantine}
+	return sim.Scenario{Dispersal: true, Byzantine: byzantine}
 }
 
 // Most blocks are dispersed, and they are decoded in every kind of cluster.
@@ -37,7 +36,6 @@ func TestDispersalOnlyOnRequest(t *testing.T) {
 	require.Nil(t, sim.Play(sc, sim.WithTrace(func(e sim.Event) {
 		require.False(t, e.Kind == sim.EventSend && e.Msg.Kind() == message.KindPiece)
 	})).Failure)
-	require.ErrorContains(t, sim.Scenario{Dispersal: true}.Validate(), "feature level 2")
 }
 
 // Whatever one relay does, the other backups decode every body, and keep the primary.

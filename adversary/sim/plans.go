@@ -205,11 +205,11 @@ func (o *oracle) checkEnd(h *host, seq message.Seq) {
 	}
 }
 
-// drawFormsOfChanges draws how the changes are submitted, if the replicas support plans.
+// drawFormsOfChanges draws how the changes are submitted.
 func (g *gen) drawFormsOfChanges() {
 	for i := range g.s.Changes {
 		c := &g.s.Changes[i]
-		if !c.Leaked && g.s.Levels.Newest >= message.PlanLevel {
+		if !c.Leaked {
 			c.Plain = chance(g.src, "plain", 15)
 			c.Forced = !c.Plain && chance(g.src, "forced", 20)
 			c.Leaked = !c.Plain && chance(g.src, "leaked", 50)
@@ -224,7 +224,6 @@ func (g *gen) planLeak() {
 		g.planChanges()
 	}
 	s.Levels.First = max(s.Levels.First, message.PlanLevel)
-	g.supportLevel(message.PlanLevel)
 	for i := range s.Changes {
 		c := &s.Changes[i]
 		c.Leaked, c.Late = true, clock.Duration(g.draw("late", 4))*floor

@@ -51,7 +51,7 @@ func TestJoinerAfterADroppedVersion(t *testing.T) {
 	longtest.Slow(t)
 	for _, drop := range []bool{false, true} {
 		sc := sim.Scenario{
-			Replicas: 5, Joiners: 1, Interval: 2, Keep: 1000, DropVersions: drop, Levels: sim.Levels{Period: clock.Second, First: 1},
+			Replicas: 5, Joiners: 1, Interval: 2, Keep: 1000, DropVersions: drop,
 			Heal: 2 * clock.Second, Trickle: 2 * clock.Second,
 			Crashes: []sim.Crash{{All: true, Swap: true, At: 100 * ms, Down: ms}},
 			Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4}, At: 2 * clock.Second}},

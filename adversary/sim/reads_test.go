@@ -26,14 +26,13 @@ func buried(seed uint64) sim.Scenario {
 func emptyVoters(seed uint64) sim.Scenario {
 	return sim.Scenario{
 		Seed: seed, Reads: true, Replicas: 6, Joiners: 2, Decisions: 1, Interval: 2, Burst: true, Heal: 2 * clock.Second,
-		Levels:    sim.Levels{Period: clock.Second, First: 1},
-		Changes:   []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4, 5}}, {Voters: []int{0, 3, 4, 5}, Observers: []int{1, 2}}},
+		Changes:   []sim.Change{{Voters: []int{0, 1, 2, 3}, Observers: []int{4, 5}}, {Voters: []int{0, 3, 4, 5}, Observers: []int{1, 2}, Plain: true}},
 		Rules:     []sim.Rule{{Do: sim.Drop, To: []int{4, 5}, Kinds: []string{"BODY", "BLOCKS"}}},
 		Byzantine: []sim.Liar{{Replica: 3, Behaviour: "laggard"}},
 	}
 }
 
-// Reads are linearizable and end under all other faults, also with changes of members, upgrades, compaction and fixed
+// Reads are linearizable and end under all other faults, also with changes of members, rising levels, compaction and fixed
 // applications (spec Q1, Q2, Q3, Q5).
 func TestReads(t *testing.T) {
 	longtest.Only(t)
@@ -48,7 +47,6 @@ func TestLostAnswersAreReadAgain(t *testing.T) {
 	for seed := range uint64(3) {
 		r := sim.Play(sim.Scenario{
 			Seed: seed, Reads: true, Burst: true, Decisions: 10, Clients: 4, Heal: 5 * clock.Second, ExecMax: 5 * clock.Millisecond,
-			Levels: sim.Levels{Period: clock.Second, First: 1},
 			Rules: []sim.Rule{
 				{Do: sim.Drop, Kinds: []string{"ANSWERS"}, From: []int{0, 1}},
 				{Do: sim.Drop, Kinds: []string{"REPLY"}, Percent: 50},
@@ -74,13 +72,13 @@ func TestLaggingQuorum(t *testing.T) {
 func TestAttacksOnReads(t *testing.T) {
 	for _, b := range liar.Reading {
 		require.Contains(t, b.About, "breaks")
-		for _, levels := range []sim.Levels{{}, {Period: clock.Second, First: 1}} {
+		for _, levels := range []sim.Levels{{Period: clock.Second}, {}} {
 			r := sim.Play(sim.Scenario{
 				Reads: true, Burst: true, Decisions: 10, ExecMax: 5 * clock.Millisecond, Levels: levels, Byzantine: []sim.Liar{{Behaviour: b.Name}},
 			})
 			require.Nil(t, r.Failure, b.Name)
 			require.Positive(t, r.Marks["linearizable read answered without ordering"], b.Name)
-			if b.Name == "early-query" && levels.First == 0 {
+			if b.Name == "early-query" && levels != (sim.Levels{}) { // the query needs level 1
 				require.Positive(t, r.Views)
 			}
 		}

@@ -268,7 +268,6 @@ func (g *gen) planMisledVoter() {
 	s.Interval = 1 + g.upTo("interval", 2, 3)
 	s.Window = min(s.Window, s.Interval)
 	g.retire(s.powers(s.epochs()[0].Voters).quorum())
-	g.supportLevel(message.ChangeLevel)
 }
 
 // misleadVoter has a thief attack a founder.

@@ -21,18 +21,16 @@ func (g *gen) planReplacement() {
 	after := append(slices.Clone(before[1:]), s.Replicas)
 	s.Changes = []Change{{Voters: before, Observers: []int{s.Replicas}}, {Voters: after, Observers: []int{0}}, {Voters: slices.Clone(after)}}
 	s.Replicas, s.Joiners = s.Replicas+1, 1
-	g.supportLevel(message.ChangeLevel)
 	if g.large || chance(g.src, "long", 10) { // many filler blocks end each epoch
 		s.Interval = 16 + int(g.draw("interval", 32))
 		s.Window = s.Interval / 2
 	}
 }
 
-// planLevel has a quorum begin the next level alone, often in a cluster that can pass many intervals in a timeout.
+// planLevel begins below the newest level, often in a cluster that can pass many intervals in a timeout.
 func (g *gen) planLevel() {
 	s := &g.s
-	first := uint32(g.draw("first", uint64(message.NewestLevel())))
-	s.Levels = Levels{Period: clock.Second, First: first, Newest: first + 1, Alone: true}
+	s.Levels = Levels{Period: clock.Second, First: uint32(g.draw("first", uint64(message.NewestLevel())))}
 	if chance(g.src, "fast", 50) {
 		s.Interval, s.Window = 1, 1
 		s.Links.DelayMax, s.SyncMax, s.ExecMax = clock.Millisecond, clock.Millisecond/2, clock.Millisecond/2
@@ -42,7 +40,7 @@ func (g *gen) planLevel() {
 // planSmallTable gives the clients a session table that a few invented ones can fill.
 func (g *gen) planSmallTable() {
 	s := &g.s
-	s.Levels = Levels{Period: clock.Second, First: message.NewestLevel(), Newest: message.NewestLevel()}
+	s.Levels = Levels{Period: clock.Second, First: message.NewestLevel()}
 	s.Clients, s.Sessions = 3, 1+int(g.draw("sessions", 3))
 }
 

@@ -60,7 +60,7 @@ func TestBusyPrimaryEndsItsEpoch(t *testing.T) {
 	all := []int{0, 1, 2, 3}
 	sc := sim.Scenario{
 		Seed: 1, Until: 330, Clients: 4, OpsBlock: 1, Interval: 64, Window: 32, OpSize: 8192, Burst: true, Wide: true, Heal: 60 * clock.Second,
-		Links: sim.Links{InOrder: true}, Levels: sim.Levels{First: 1, Period: clock.Second}, Changes: []sim.Change{{Voters: all, At: 3 * clock.Second}},
+		Links: sim.Links{InOrder: true}, Changes: []sim.Change{{Voters: all, At: 3 * clock.Second}},
 	}
 	for _, i := range all {
 		sc.Pipes = append(sc.Pipes, sim.Pipe{From: []int{i}, To: all, Rate: 2_000_000, Queue: 16 << 20})

@@ -26,8 +26,6 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 	switch {
 	case s.Window > s.Interval:
 		return wrong("window", "window %d is larger than interval %d; reduce window or increase interval (spec B4)", s.Window, s.Interval)
-	case s.Dispersal && s.newestLevel() < message.PieceLevel:
-		return wrong("dispersal", "blocks are dispersed only from feature level 2 on; set levels.period, and levels.first = 2")
 	case s.Costly && len(s.Mistakes) > 0:
 		return wrong("costly", "wrong results would change which operations are postponed; remove costly or mistakes (spec C6)")
 	case s.OpBytes != 0 && s.OpBytes < opBytesLeast:
@@ -106,7 +104,7 @@ func (s *Scenario) validateFaults(failed []int) error {
 		c.replicas("a mistake", x.Replicas)
 		c.must(s.Keep == 0 || len(x.Replicas) < 2, "replicas %v share a mistake and compact their logs, so the compacted blocks could not be corrected; remove keep or give each its own mistake (spec C6)", x.Replicas)
 	}
-	c.levels()
+	c.floods()
 	c.avoids()
 	c.changes(failed)
 	return c.err
@@ -180,10 +178,7 @@ func (c *checks) links() {
 	}
 }
 
-func (c *checks) levels() {
-	l := &c.s.Levels
-	c.key = "levels"
-	c.must(c.s.hasLevels() || l.First == 0 && l.Newest == 0 && !l.Alone, "levels.period is not set, but the other keys of levels require it")
+func (c *checks) floods() {
 	for i := range c.s.Floods {
 		c.key = fmt.Sprintf("floods[%d]", i)
 		c.flood(&c.s.Floods[i])

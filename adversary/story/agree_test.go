@@ -85,7 +85,6 @@ func TestBeforeAChangeOfMembers(t *testing.T) {
 	sc := sim.Scenario{
 		Replicas: 5, Joiners: 1, Heal: clock.Second,
 		Byzantine: []sim.Liar{{Replica: 0, Behaviour: "late-replies"}, {Replica: 4, Behaviour: "late-replies"}},
-		Levels:    sim.Levels{First: 3, Period: clock.Second},
 		Changes: []sim.Change{
 			{Voters: []int{0, 1, 2, 3}, Observers: []int{4}, At: clock.Second, Rival: true},
 			{Voters: []int{1, 2, 3, 4}, Observers: []int{0}},
@@ -103,7 +102,7 @@ func TestBeforeAChangeOfMembers(t *testing.T) {
 // The adversary does not wait for the time at which the operator would submit a change.
 func TestLeakedChangeBeginsEarly(t *testing.T) {
 	sc := sim.Scenario{
-		Heal: 10 * clock.Second, Levels: sim.Levels{First: 3, Period: clock.Second},
+		Heal:    10 * clock.Second,
 		Changes: []sim.Change{{Voters: []int{0, 1, 2, 3}, At: 10 * clock.Second, Leaked: true}},
 	}
 	newEpoch := failsAt(func(e *sim.Event) bool { return e.Kind == sim.EventEpoch })

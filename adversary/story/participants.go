@@ -98,7 +98,7 @@ func (s *Story) setting() []string {
 		{len(sc.Changes) > 0, "each epoch has its own limit on faulty replicas, which counts only its voters"},
 		{true, links},
 		{sc.Heal > 0, "the network heals at " + formatDuration(sc.Heal)},
-		{sc.Levels.Period > 0, fmt.Sprintf("the genesis has feature level %d", sc.Levels.First)},
+		{s.Result.Scenario.Levels != sim.Levels{}, fmt.Sprintf("the genesis has feature level %d", sc.Levels.First)},
 		{keys != "", "settings: " + keys},
 	})...)
 }

@@ -290,7 +290,7 @@ func (r restarting) OnEvent(w *sim.World, e sim.Event) error {
 func TestUnreachedFaults(t *testing.T) {
 	voters := []int{0, 1, 2, 3}
 	sc := sim.Scenario{
-		Heal: clock.Second, Levels: sim.Levels{First: 1, Period: clock.Second}, Crashes: []sim.Crash{{Replica: 1, At: clock.Second}},
+		Heal: clock.Second, Crashes: []sim.Crash{{Replica: 1, At: clock.Second}},
 		Changes: []sim.Change{{Voters: voters, Rival: true}, {Voters: voters, Rival: true}},
 	}
 
