@@ -52,6 +52,15 @@ crash() {
 # field KEY: prints each value of that key in the JSON on the standard input.
 field() { grep -oE "\"$1\": ?[^,}]+" | sed -E 's/^[^:]*: ?//'; }
 
+# includes NEW OLD: the JSON values in the file NEW have all that those in the file OLD have. They may have further keys.
+includes() {
+  jq -en --slurpfile is "$1" --slurpfile was "$2" '($is | length) == ($was | length) and
+    all($was | paths(type != "object" and type != "array"); . as $path | ($was | getpath($path)) == ($is | getpath($path)))' >/dev/null 2>&1
+}
+
+# reports REPLICA FILTER: that filter of jq is true of the replica's status page.
+reports() { curl -sf -m 5 --noproxy '*' "http://127.0.0.1:$((admin + $1))/status" | jq -e "$2" >/dev/null; }
+
 # status REPLICA KEY: prints a value from the status page of a replica. The script sets admin to the port of replica 0.
 status() { curl -sf -m 5 --noproxy '*' "http://127.0.0.1:$((admin + $1))/status" | field "$2"; }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
-// .ci/released.examples has the real programs and their data.
+// .ci/released.archives has the real programs and their data.
 func TestRewrittenExampleRefusesALogWithBlocksAndNoMark(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	ordinary := rewrittenExample
