@@ -94,6 +94,9 @@ func (c *Client) cause() (text string, stalled bool) {
 		}
 		text += ": too few may be voting (learners do not vote), they may be overloaded, or messages may be lost; " +
 			"see the status and the log of each replica"
+		if c.cfg.Genesis.Level == 0 {
+			text += "; if they are at feature level 0, upgrade a quorum of them"
+		}
 	default:
 		return r.missing, false
 	}

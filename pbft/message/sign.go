@@ -134,8 +134,7 @@ type Genesis struct {
 	ReplyBytes    int
 	Members       []Member
 	// Level is the feature level of the first block. It is part of the cluster id, so it stays as it is when the
-	// cluster moves up. Give a new cluster level 3. One that begins lower moves up once all members support that, so a
-	// faulty member can hold it back (spec F1).
+	// cluster moves up. Give a new cluster level 3. One that begins lower rises to it by itself within seconds (spec F1).
 	Level uint32
 	// Origin is nil unless the cluster was founded on a backup of another one (spec K5).
 	Origin *Origin `json:",omitempty"`

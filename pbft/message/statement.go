@@ -30,7 +30,7 @@ const statementAlone = 0x80
 type Statement struct {
 	Kind  StatementKind
 	Level uint32 // that the member supports or confirms
-	Alone bool   // its operator wants that level to begin without the members that do not support it
+	Alone bool   // that level may begin without the members that do not support it
 	// Number is the last block that may carry a confirmation, or the period that a tick ends. It is at least 1 and at
 	// least Level.
 	Number uint64

@@ -107,6 +107,7 @@ func (m *Member) propose(now clock.Instant, level uint32, decided message.Seq) (
 	}
 	m.proposed = true
 	r := message.LevelRequest(m.cfg.Members.At(m.self).Key, m.longestLasting(confirmations))
+	r.ByDigest = level > message.DigestLevel // a key service may refuse the bytes of many confirmations (spec X12)
 	err := m.cfg.Sign(&r)
 	return []message.Request{r}, err
 }

@@ -18,6 +18,7 @@ type cluster struct {
 	table   *session.Table
 	now     clock.Instant
 	decided message.Seq
+	newest  uint32         // the highest level that the members support
 	lag     [4]message.Seq // by how many blocks each member is behind decided
 	oldest  clock.Instant  // when the members' oldest obligation arrived; zero if they have none
 
@@ -36,13 +37,13 @@ func newCluster(t *testing.T, level uint32) *cluster {
 	require.NoError(t, err)
 	cfg, err := session.Config{}.Agreed(&g)
 	require.NoError(t, err)
-	return &cluster{t: t, members: members, table: session.New(cfg), now: clock.At(1)}
+	return &cluster{t: t, members: members, table: session.New(cfg), now: clock.At(1), newest: 1}
 }
 
 func (c *cluster) upgrade(members ...int) {
 	for _, i := range members {
 		c.running[i] = statements.New(statements.Config{
-			Members: c.members, Self: message.ReplicaID(i), Interval: 2, Newest: 1, Repeat: clock.Second, Period: 30 * clock.Second,
+			Members: c.members, Self: message.ReplicaID(i), Interval: 2, Newest: c.newest, Repeat: clock.Second, Period: 30 * clock.Second,
 			Sign:   func(*message.Request) error { c.signed++; return nil },
 			Awaits: func(arrived clock.Instant) bool { return !c.oldest.IsZero() && !c.oldest.After(arrived) },
 		}, c.now)
@@ -148,6 +149,19 @@ func TestRequestHasOnlyAQuorum(t *testing.T) {
 		confirmations, err := message.ParseBatch(r.Op)
 		require.NoError(t, err)
 		require.Len(t, confirmations.Requests, 3)
+	}
+}
+
+// From level 1 on, the request for the next level is signed by its digest, however many confirmations it has (spec X12).
+func TestRequestIsSignedByDigest(t *testing.T) {
+	for level, want := range []bool{false, true, true} {
+		c := newCluster(t, uint32(level))
+		c.newest = message.NewestLevel()
+		c.upgrade(0, 1, 2)
+
+		c.pass(3 * clock.Second)
+
+		require.Equal(t, want, c.submitted[0].ByDigest, "at level %d", level)
 	}
 }
 
