@@ -39,7 +39,7 @@ type stock struct {
 }
 
 func newShelf(bug string) *shelf {
-	return &shelf{stock: stock{Items: map[string]bool{}}, Metas: map[message.Seq][]byte{}, bug: bug}
+	return &shelf{Items: map[string]bool{}, Metas: map[message.Seq][]byte{}, bug: bug}
 }
 
 func forShelf(bug string) adversary.Option {

@@ -31,7 +31,7 @@ func (c *Client) DoAll(ctx context.Context, ops [][]byte) (results [][]byte, err
 }
 
 func (c *Client) doAll(ctx context.Context, ops []caller.Op) ([][]byte, []error) {
-	b := batch{ops: ops, outcomes: outcomes{results: make([][]byte, len(ops))}}
+	b := batch{ops: ops, results: make([][]byte, len(ops))}
 	refused, refusedErr := c.admission()
 	for i := range ops {
 		b.note(i, cmp.Or(c.check(ctx, ops[i].Data), refusedErr))

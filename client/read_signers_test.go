@@ -44,7 +44,7 @@ func (a *restless) Query(pbft.Query) ([]byte, error) {
 func TestOrderedReadWaitsForSigners(t *testing.T) {
 	withOracles(t, func(f *fleet, cfg *pbft.Config) {
 		attestSlowly(f, cfg)
-		cfg.Application = &restless{oracle: oracle{id: cfg.Self}}
+		cfg.Application = &restless{id: cfg.Self}
 	}, func(t *testing.T, f *fleet) {
 		f.admin.works(t)
 		synctest.Wait()

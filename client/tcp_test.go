@@ -83,7 +83,7 @@ func tcpCluster(t testing.TB, n int) (*cluster, map[transport.Peer]string) {
 			return nil, err
 		}
 		addresses[n.key()] = l.Addr().String()
-		return tcp.New(tcp.Config{Config: transport.Config{Handler: n.handle}, Key: keys[n.key()].TLSKey(), Listener: l})
+		return tcp.New(tcp.Config{Handler: n.handle, Key: keys[n.key()].TLSKey(), Listener: l})
 	}
 	c.begin(session.Config{}, members, crypto.Ed25519{})
 	return c, addresses

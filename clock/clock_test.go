@@ -43,8 +43,8 @@ func TestInstantCannotBeEncoded(t *testing.T) {
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "at", instant)
 	require.Contains(t, log.String(), ErrNotPortable.Error(), "in a log that machines read")
-	for i := range reflect.TypeFor[Instant]().NumField() {
-		require.False(t, reflect.TypeFor[Instant]().Field(i).IsExported(), "encoders see exported fields")
+	for field := range reflect.TypeFor[Instant]().Fields() {
+		require.False(t, field.IsExported(), "encoders see exported fields")
 	}
 }
 

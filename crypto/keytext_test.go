@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/pem"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -133,15 +134,13 @@ func TestReadPublicAsPeopleHaveIt(t *testing.T) {
 		colons = append(colons, hex.EncodeToString([]byte{b}))
 	}
 	forms := pastedForms(string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
-	for name, text := range map[string]string{
+	maps.Copy(forms, map[string]string{
 		"digits": digits, "upper case": strings.ToUpper(digits), "0x": "0x" + digits, "0X": "0X" + strings.ToUpper(digits),
 		"blanks around": " " + digits + "\t\r\n", "quotes": `"` + digits + `"`, "digits in UTF-16": utf16Text(digits, true),
 		"comments": "# the gateway\n" + digits + " # added 2026\n", "a comment in UTF-16": utf16Text("# cafe\r\n"+digits, true),
 		"colons": strings.Join(colons, ":"), "in groups": digits[:32] + " " + digits[32:],
 		"openssl pkey -text": "ED25519 Public-Key:\npub:\n    " + strings.Join(colons[:15], ":") + ":\n    " + strings.Join(colons[15:], ":") + "\n",
-	} {
-		forms[name] = text
-	}
+	})
 	for name, text := range forms {
 		got, err := crypto.ReadPublic(text)
 		require.NoError(t, err, name)

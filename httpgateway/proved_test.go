@@ -262,7 +262,7 @@ func TestRangeCacheIsBounded(t *testing.T) {
 	var c rangeCache
 	proof := make([]byte, rangeBytesMax/4)
 	for i := range uint64(10) {
-		r, _ := c.findOrAdd(confirmedRange{Range: reads.Range{After: i, Last: i + 1}})
+		r, _ := c.findOrAdd(confirmedRange{After: i, Last: i + 1})
 		r.proof = proof
 		c.finish(r)
 	}

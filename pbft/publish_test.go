@@ -19,7 +19,7 @@ import (
 func TestWhichResultsArePublished(t *testing.T) {
 	l := parttest.NewLife(t)
 	files := statesync.NewFiles(l, recovery.Files{Files: memory.New()}, nil)
-	r := &Replica{life: l, exec: &apply.Executor{Config: apply.Config{Files: files}}}
+	r := &Replica{life: l, exec: &apply.Executor{Files: files}}
 	results := r.Results(t.Context())
 	execute := r.publishing(func(exec.Batch) [][]byte { return nil })
 

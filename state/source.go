@@ -71,7 +71,7 @@ func openSource(path string) (*source, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return &source{Closer: db, Summary: statedb.Summary{Seq: db.Seq(), Digest: digest}, path: path, walk: db.Walk}, nil
+	return &source{Closer: db, Seq: db.Seq(), Digest: digest, path: path, walk: db.Walk}, nil
 }
 
 // checkRegular refuses a state with a file that is not regular, because somebody else may have supplied it. Pebble would
@@ -105,7 +105,7 @@ func openSnapshot(path string) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	s := &source{Closer: file, Summary: statedb.Summary{Seq: file.Point.Seq, Digest: file.State}, path: path}
+	s := &source{Closer: file, Seq: file.Point.Seq, Digest: file.State, path: path}
 	s.walk = func(visit func(key, value []byte) error) error {
 		r := file.Reader()
 		_, err := exec.ReadSections(r, file.Size)

@@ -66,7 +66,7 @@ func TestTable(t *testing.T) {
 			dir, test, _ := strings.Cut(name, ".")
 			require.True(t, declared(t, dir, test), "%s names %s", a.ID, name)
 		}
-		for _, m := range strings.Split(strings.Join(a.Weak, "+"), "+") {
+		for m := range strings.SplitSeq(strings.Join(a.Weak, "+"), "+") {
 			if m == "" {
 				continue
 			}

@@ -17,7 +17,7 @@ type certVote struct {
 }
 
 func (r *reader) readCert(kind byte) cert {
-	c := cert{vote: vote{kind: kind}}
+	c := cert{kind: kind}
 	switch kind {
 	case kindPrepare:
 		c.epoch, c.view, c.base, c.seq = r.uint64(1), r.uint64(2), r.uint64(3), r.uint64(4)

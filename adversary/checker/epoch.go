@@ -21,7 +21,7 @@ type listing struct {
 // is the flat encoding of one certificate.
 func (c *Checker) Next(certificate []byte) (*Checker, error) {
 	r := flat{left: certificate}
-	t := cert{vote: vote{kind: kindCheckpoint, epoch: r.number(8), seq: r.number(8), chain: r.digest()}}
+	t := cert{kind: kindCheckpoint, epoch: r.number(8), seq: r.number(8), chain: r.digest()}
 	t.state = state{state: r.digest(), clients: r.digest(), members: r.digest(), reputation: r.digest(), snapshot: r.digest()}
 	t.state.snapshotSeq = r.number(8)
 	t.votes = r.votes(t.seq)

@@ -8,7 +8,7 @@ type newView struct {
 }
 
 func (r *reader) readNewView() newView {
-	n := newView{vote: vote{kind: kindNewView, epoch: r.uint64(1), view: r.uint64(2)}}
+	n := newView{kind: kindNewView, epoch: r.uint64(1), view: r.uint64(2)}
 	r.messages(3, listMax, func(r *reader) { n.changes = append(n.changes, r.readVote(kindViewChange)) })
 	r.message(4, func(r *reader) {
 		t := r.readCert(kindPrepare)

@@ -46,7 +46,7 @@ func TestVectors(t *testing.T) {
 	digest := func(d Digest) string { return hex.EncodeToString(d[:]) }
 	first := vote{signer: 11, rank: rank{7, 2, 9}, chain: filled(1)}
 	second := vote{signer: 12, rank: rank{7, 1, 12}, chain: filled(2)}
-	with := newView{changes: []vote{first, second}, cert: &cert{vote: vote{base: 5, seq: 9, chain: filled(1)}}}
+	with := newView{changes: []vote{first, second}, cert: &cert{base: 5, seq: 9, chain: filled(1)}}
 	without := newView{changes: with.changes}
 	h := header{epoch: 7, view: 2, seq: 9, kind: 1, hash: 1, size: 1000, digest: filled(1)}
 	members := []Member{{11, filled(1), 1}, {12, filled(2), 3}}

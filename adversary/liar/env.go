@@ -135,7 +135,7 @@ func (e *Env) each(f func(to message.ReplicaID)) {
 func (e *Env) track(m message.Message) {
 	at := e.core
 	if epoch := e.Members().Epoch(); epoch > at.Epoch {
-		*at = coreState{Status: message.Status{Epoch: epoch}}
+		*at = coreState{Epoch: epoch}
 	}
 	switch m := m.(type) {
 	case *message.Status:

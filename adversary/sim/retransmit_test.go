@@ -43,7 +43,7 @@ func TestRepeatsAreDue(t *testing.T) {
 	x.commits[1] = vote{}
 	x.repeats.reset(w.now, &core.Restored{})
 	require.Empty(t, wait(2*long))
-	say(&message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: 8}}, 0, true)
+	say(&message.Checkpoint{Seq: 8}, 0, true)
 	require.Contains(t, wait(2*long), "CHECKPOINT")
 	x.state.Low.Seq = 8
 	require.Empty(t, wait(2*long), "it is stable here")

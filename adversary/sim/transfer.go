@@ -21,10 +21,8 @@ func (h *host) startTransfer(low message.Point) {
 		return
 	}
 	cfg := transfer.Config{
-		KeeperConfig: transfer.KeeperConfig{
-			Members: h.validator.Members(), Root: h.validator.Epochs().Root().Seq, Self: h.id, Interval: message.Seq(w.sc.Interval),
-			KeepBytes: uint64(w.sc.Keep) * w.sc.blockBytes(), Least: s.leastBlocks * w.sc.blockBytes(),
-		},
+		Members: h.validator.Members(), Root: h.validator.Epochs().Root().Seq, Self: h.id, Interval: message.Seq(w.sc.Interval),
+		KeepBytes: uint64(w.sc.Keep) * w.sc.blockBytes(), Least: s.leastBlocks * w.sc.blockBytes(),
 		Rate: s.rate, Again: h.fix.again, Confirm: true, Trust: s.trusted,
 	}
 	cfg.Oldest, cfg.Newest = h.app.Program().Oldest, h.app.Program().Newest

@@ -2,6 +2,7 @@ package story
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
@@ -34,10 +35,8 @@ func (n *names) add(p message.Point) {
 	if p.Chain.IsZero() {
 		return
 	}
-	for _, c := range n.chains[p.Seq] {
-		if c == p.Chain {
-			return
-		}
+	if slices.Contains(n.chains[p.Seq], p.Chain) {
+		return
 	}
 	n.chains[p.Seq] = append(n.chains[p.Seq], p.Chain)
 	n.prints[p.Chain.String()] = p

@@ -211,7 +211,7 @@ func (s *Story) textStates(b *bufio.Writer) {
 func wrap(b *bufio.Writer, first, next, text string) {
 	line := first
 	empty := true
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if !empty && len([]rune(line))+1+len([]rune(word)) > textWidth {
 			fmt.Fprintln(b, strings.TrimRight(line, " "))
 			line, empty = next, true

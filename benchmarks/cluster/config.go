@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -120,12 +121,7 @@ func (c *Config) withDefaults() (Config, error) {
 
 func (c *Config) validate() error {
 	oneOf := func(s string, of ...string) bool {
-		for _, o := range of {
-			if s == o {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(of, s)
 	}
 	switch {
 	case c.Replicas < 4:

@@ -23,7 +23,7 @@ func Running(genesis string, keys ...*crypto.PrivateKey) (benchmarks.System, err
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	name := fmt.Sprintf("running/n=%d/signed=%s", len(c.Members), onOff(!c.Genesis.Unsigned))
-	r := &running{dialer: dialer{genesis: genesis, keys: keys}, name: name}
+	r := &running{genesis: genesis, keys: keys, name: name}
 	r.observe = func(crypto.PublicKey) func(op, result []byte, err error) { return r.told }
 	return r, nil
 }

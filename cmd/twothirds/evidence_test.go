@@ -210,7 +210,7 @@ func TestLogAcrossEpochs(t *testing.T) {
 	}
 	epochs := func(n int) storage.Record { return storage.Record{Slot: 18, Data: p.certs(n)} }
 	own := func(id message.ReplicaID, epoch message.Epoch) storage.Record {
-		return slot(5, p.signed(id, &message.Checkpoint{CheckpointBody: message.CheckpointBody{Epoch: epoch, Seq: 8}}))
+		return slot(5, p.signed(id, &message.Checkpoint{Epoch: epoch, Seq: 8}))
 	}
 	forged := epochs(3)
 	forged.Data[300]++ // in a signature of the first certificate

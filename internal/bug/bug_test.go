@@ -40,7 +40,7 @@ func TestTable(t *testing.T) {
 		require.Greater(t, number, last, "IDs must increase")
 		require.Contains(t, []bug.Class{bug.Easy, bug.Medium, bug.Directed}, b.Class, b.ID)
 		require.Regexp(t, `^[a-zA-Z].*[^.]$`, b.What, b.ID)
-		for _, rule := range strings.Fields(b.Rule) {
+		for rule := range strings.FieldsSeq(b.Rule) {
 			require.Contains(t, string(rules), "**"+rule+"**", b.ID)
 		}
 		require.NotEmpty(t, b.Rule, b.ID)

@@ -77,9 +77,9 @@ func ours(t reflect.Type) bool {
 
 // lengthen appends an element to every slice of a struct, because random runs rarely fill some of them.
 func lengthen(v reflect.Value) {
-	for i := range v.NumField() {
-		if v.Field(i).Kind() == reflect.Slice {
-			extend(v.Field(i))
+	for _, field := range v.Fields() {
+		if field.Kind() == reflect.Slice {
+			extend(field)
 		}
 	}
 }

@@ -132,8 +132,8 @@ func leaves(path string, t reflect.Type) []string {
 			break
 		}
 		var out []string
-		for i := range t.NumField() {
-			out = append(out, leaves(t.Name()+"."+t.Field(i).Name, t.Field(i).Type)...)
+		for field := range t.Fields() {
+			out = append(out, leaves(t.Name()+"."+field.Name, field.Type)...)
 		}
 		return out
 	case reflect.Pointer:

@@ -21,7 +21,7 @@ func (r *lone) blocksAbove(parent block, length int) (chain []block) {
 
 // pointAt returns a block of which only a point exists, for votes that name no real block.
 func pointAt(seq message.Seq, chain message.Digest) block {
-	return block{Point: message.Point{Seq: seq, Chain: chain}}
+	return block{Seq: seq, Chain: chain}
 }
 
 // parsed returns a block in the form that the log and the executor have.

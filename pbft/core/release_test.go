@@ -196,7 +196,7 @@ func TestReleaseBlocksForOthers(t *testing.T) {
 		o.Serve = []core.Serve{{Last: 8}, {Last: 16}}
 		return o
 	}
-	stable := core.Output{Persist: []core.Record{{Kind: core.RecordStable, Message: &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 8}}}}}
+	stable := core.Output{Persist: []core.Record{{Kind: core.RecordStable, Message: &message.CheckpointCert{Seq: 8}}}}
 	r.Take(stable)
 	_, _ = r.Write()
 	require.Empty(t, r.Take(pulls()).Serve, "the certificate is on its way to the disk")

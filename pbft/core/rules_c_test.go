@@ -48,7 +48,7 @@ func TestCheckpointsOffThePlan(t *testing.T) {
 	s := play(t, "new n=4 interval=2 byz=3", "submit 0 a b", "run", "run in=200ms")
 	before := s.hosts[0].core.Status().Stats.Drops[core.DropWindow]
 	for _, seq := range []message.Seq{1, 2, 3, 8, 1 << 40} {
-		m := &message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: seq}}
+		m := &message.Checkpoint{Seq: seq}
 		_, err := s.door.Sign(s.hosts[3].signer, 3, m)
 		require.NoError(t, err)
 		s.transmit(3, 0, m)
@@ -105,7 +105,7 @@ func TestNondeterminismStopsAll(t *testing.T) {
 func TestTwoCheckpointsAreNoProof(t *testing.T) {
 	s := play(t, "new n=4 interval=2 byz=3", "crash 3", "mute 1,2->0 CHECKPOINT", "submit 0 a b", "run")
 	for i := range 2 {
-		m := &message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: 2, State: message.Digest{byte(i)}}}
+		m := &message.Checkpoint{Seq: 2, State: message.Digest{byte(i)}}
 		_, err := s.door.Sign(s.hosts[3].signer, 3, m)
 		require.NoError(t, err)
 		s.transmit(3, 0, m)
@@ -118,7 +118,7 @@ func TestTwoCheckpointsAreNoProof(t *testing.T) {
 // Spec V4, C1: a stable checkpoint that conflicts with the decided chain is a fork, and halts the replica.
 func TestForkedCheckpointStops(t *testing.T) {
 	s := play(t, "new n=4 interval=2 byz=1,2,3", "submit 0 a b", "mute *->0 CHECKPOINT", "run", "crash 1", "crash 2", "crash 3")
-	cert := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 2, Chain: message.Digest{1}}}
+	cert := &message.CheckpointCert{Seq: 2, Chain: message.Digest{1}}
 	for i := 1; i < 4; i++ {
 		m := &message.Checkpoint{CheckpointBody: cert.CheckpointBody}
 		_, err := s.door.Sign(s.hosts[i].signer, message.ReplicaID(i), m)

@@ -218,7 +218,7 @@ func TestOpenQuestions(t *testing.T) {
 	f.confirms = true
 	offerFrom(f, 1, firstOffer)
 	f.askForCheckpoints(turnStart)
-	f.takeCheckpoint(1, &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: firstOffer.Seq}})
+	f.takeCheckpoint(1, &message.CheckpointCert{Seq: firstOffer.Seq})
 
 	for _, seq := range []message.Seq{24, 32, 32} {
 		offerFrom(f, 2, message.SnapshotCert{Epoch: 1, Seq: seq, Root: otherOffer.Root})

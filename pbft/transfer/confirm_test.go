@@ -19,7 +19,7 @@ func stateAt(checkpoint message.Seq) *transfer.State {
 	}
 	return &transfer.State{
 		Cert: message.SnapshotCert{Seq: seq, Root: m.Root()}, Manifest: m,
-		Checkpoint: &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: seq, State: digest}},
+		Checkpoint: &message.CheckpointCert{Seq: seq, State: digest},
 	}
 }
 

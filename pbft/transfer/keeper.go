@@ -137,7 +137,7 @@ func (k *Keeper) begin(seq message.Seq, extra bool) bool {
 	if last := k.newest(); last != nil && (!last.complete || last.Seq >= seq) {
 		return false
 	}
-	k.list = append(k.list, &localSnapshot{Own: Own{Seq: seq, Version: k.version}, length: k.log, extra: extra})
+	k.list = append(k.list, &localSnapshot{Seq: seq, Version: k.version, length: k.log, extra: extra})
 	return true
 }
 

@@ -48,7 +48,7 @@ func newCrew(t *testing.T, n int, keep uint64) *crew {
 	c := &crew{T: t, members: members(t, n), now: clock.At(1)}
 	for i := range n {
 		id := c.members.At(i).ID
-		cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: c.members, Self: id, Interval: interval, KeepBytes: keep, Every: 1, Least: 1}}
+		cfg := transfer.Config{Members: c.members, Self: id, Interval: interval, KeepBytes: keep, Every: 1, Least: 1}
 		c.list = append(c.list, &hand{
 			Machine: transfer.NewMachine(cfg, nil, nil, 0), id: id, here: map[message.Seq]bool{}, stored: map[message.Seq]bool{},
 			sent: map[message.Kind]int{}, chunks: map[message.Digest]bool{},

@@ -13,7 +13,7 @@ import (
 
 // withSnapshot returns the Machine of member 11 of four, which has voted for its snapshot of the first checkpoint.
 func withSnapshot(t *testing.T) *transfer.Machine {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members(t, 4), Self: 11, Interval: interval}}
+	cfg := transfer.Config{Members: members(t, 4), Self: 11, Interval: interval}
 	m := transfer.NewMachine(cfg, []transfer.Own{{Seq: interval, Root: rootOf(interval)}}, nil, 1)
 	m.Stable(3 * interval)
 	m.Linked(12)
@@ -86,7 +86,7 @@ func TestVotersSignOnlyWhatTheyHaveVerified(t *testing.T) {
 		"not at a checkpoint":    {transfer.Own{Seq: interval + 1}, 4 * interval, false},
 	} {
 		for _, startsWith := range []*message.Members{members(t, 4), shifted(t, 1)} {
-			cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: startsWith, Self: 11, Interval: interval}}
+			cfg := transfer.Config{Members: startsWith, Self: 11, Interval: interval}
 			m := transfer.NewMachine(cfg, []transfer.Own{c.own}, nil, 1)
 			m.Stable(c.stable)
 			if startsWith.Epoch() == 0 {
@@ -100,7 +100,7 @@ func TestVotersSignOnlyWhatTheyHaveVerified(t *testing.T) {
 // To offer a certificate of an earlier epoch is to vouch for it, so the log must have led from its snapshot to a stable
 // checkpoint (spec G9).
 func TestUnconfirmedSnapshotOfAnEarlierEpochIsNotOffered(t *testing.T) {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: shifted(t, 1), Self: 11, Interval: interval}}
+	cfg := transfer.Config{Members: shifted(t, 1), Self: 11, Interval: interval}
 	m := transfer.NewMachine(cfg, []transfer.Own{{Seq: interval, Cert: certBy(interval, 10, 12)}}, nil, 1)
 
 	m.Stable(2 * interval)
@@ -168,7 +168,7 @@ type joiner struct {
 }
 
 func newJoiner(members *message.Members) *joiner {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members, Self: 10, Interval: interval}}
+	cfg := transfer.Config{Members: members, Self: 10, Interval: interval}
 	if members.Epoch() > 0 {
 		cfg.Root = joinerRoot
 	}

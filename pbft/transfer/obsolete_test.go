@@ -106,7 +106,7 @@ func TestEachOfferIsQuestionedAtOnce(t *testing.T) {
 
 // startedFrom returns a joiner that has a snapshot, and whose log begins at block first.
 func startedFrom(t *testing.T, s *transfer.State, first message.Seq) *joiner {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members(t, 4), Self: 10, Interval: interval}}
+	cfg := transfer.Config{Members: members(t, 4), Self: 10, Interval: interval}
 	own := transfer.Own{Seq: s.Cert.Seq, Root: s.Cert.Root, Cert: &s.Cert}
 	j := &joiner{transfer.NewMachine(cfg, []transfer.Own{own}, nil, first), cfg.Members, clock.At(1)}
 	j.Stable(own.Seq)
@@ -165,7 +165,7 @@ func TestInstallationIsNotRepeatedOnOneOffer(t *testing.T) {
 
 // Spec C7: a lost or overtaken HOLDS delays a member that needs a snapshot by a second. Others get no extra one.
 func TestHoldsIsRepeatedForALaggingMember(t *testing.T) {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members(t, 4), Self: 10, Interval: interval}}
+	cfg := transfer.Config{Members: members(t, 4), Self: 10, Interval: interval}
 	m := transfer.NewMachine(cfg, nil, nil, interval+1)
 	m.Stable(2 * interval)
 	m.Linked(11)

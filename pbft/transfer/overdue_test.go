@@ -13,7 +13,7 @@ import (
 func TestCompactionOverdueDespiteSnapshots(t *testing.T) {
 	k := NewKeeper(KeeperConfig{Interval: 16, KeepBytes: 1 << 20}, nil, []Mark{{Seq: 32, Bytes: 1000 << 20}, {Seq: 48, Bytes: 1002 << 20}})
 	for _, seq := range []message.Seq{32, 48} {
-		k.list = append(k.list, &localSnapshot{Own: Own{Seq: seq, Cert: new(message.SnapshotCert)}, length: 1000 << 20})
+		k.list = append(k.list, &localSnapshot{Seq: seq, Cert: new(message.SnapshotCert), length: 1000 << 20})
 	}
 	m := &Machine{keeper: k}
 

@@ -16,7 +16,7 @@ const epochRoot = 20 * interval
 // A quorum of retired keys can make any state below the root stable. A voter that lags must not lend such a state the
 // authority of the current epoch (spec G9).
 func TestVoterVouchesOnlyOnceItHasPassedTheRoot(t *testing.T) {
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: members(t, 4), Self: 11, Interval: interval}}
+	cfg := transfer.Config{Members: members(t, 4), Self: 11, Interval: interval}
 	m := transfer.NewMachine(cfg, []transfer.Own{{Seq: interval, Cert: certBy(interval, 10, 12), Restored: true}}, nil, interval+1)
 	m.Stable(epochRoot - interval)
 

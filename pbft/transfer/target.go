@@ -36,7 +36,7 @@ type pendingPart struct {
 }
 
 func newTarget(c message.SnapshotCert) *target {
-	return &target{State: State{Cert: c}, wanted: []bool{true}, wantedCount: 1}
+	return &target{Cert: c, wanted: []bool{true}, wantedCount: 1}
 }
 
 // lacks reports whether a part is missing.

@@ -94,7 +94,7 @@ func TestSignatureIsCheckedOnce(t *testing.T) {
 // A lagging replica gets the same checkpoint certificate with each answer, and verifies it once.
 func TestCertificateIsCheckedOnce(t *testing.T) {
 	ring, keys, validator := cachingValidator(t)
-	cert := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 4}}
+	cert := &message.CheckpointCert{Seq: 4}
 	for i := range 3 {
 		m := message.Checkpoint{CheckpointBody: cert.CheckpointBody}
 		_, err := validator.Sign(ring.Signer(i), message.ReplicaID(i), &m)

@@ -107,8 +107,8 @@ func TestFilter(t *testing.T) {
 		{"SUSPECT of this view", 1, &message.Suspect{View: 3}, f, false},
 		{"VIEW-CHANGE to this view", 1, &message.ViewChange{View: 3, Chain: d}, f, true},
 		{"VIEW-CHANGE to the next", 1, &message.ViewChange{View: 4, Chain: d}, f, false},
-		{"CHECKPOINT that is stable", 1, &message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: 16}}, f, true},
-		{"CHECKPOINT that is not", 1, &message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: 24}}, f, false},
+		{"CHECKPOINT that is stable", 1, &message.Checkpoint{Seq: 16}, f, true},
+		{"CHECKPOINT that is not", 1, &message.Checkpoint{Seq: 24}, f, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := newFixture(t)

@@ -286,7 +286,7 @@ type lossyCacheFile struct {
 }
 
 func newLossyCache() *lossyCache {
-	d := &lossyCache{hookFS: hookFS{FS: newMemFS()}, disk: newMemFS()}
+	d := &lossyCache{FS: newMemFS(), disk: newMemFS()}
 	d.hook = func(op, string) error { return nil }
 	return d
 }

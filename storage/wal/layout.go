@@ -36,7 +36,7 @@ func (l *Log) layout(numbers []uint64, live bool) ([]segmentInfo, error) {
 	var infos []segmentInfo
 	for i, number := range numbers {
 		if i > 0 && number != numbers[i-1]+1 {
-			infos = append(infos, segmentInfo{segmentHeader: segmentHeader{number: numbers[i-1] + 1}, absent: true, reason: reasonMissing})
+			infos = append(infos, segmentInfo{number: numbers[i-1] + 1, absent: true, reason: reasonMissing})
 		}
 		p, err := l.readSegmentInfo(number, i == len(numbers)-1)
 		if live && errors.Is(err, fs.ErrNotExist) {

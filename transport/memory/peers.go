@@ -18,7 +18,7 @@ type peer struct {
 	end     *linkEnd // nil while there is no link
 }
 
-func (n *Network) newPeer() *peer { return &peer{Peer: links.Peer{Addr: "memory"}, network: n} }
+func (n *Network) newPeer() *peer { return &peer{Addr: "memory", network: n} }
 
 // Queue implements links.Entry.
 func (p *peer) Queue() *links.Queue {

@@ -126,11 +126,11 @@ func BenchmarkFromClient(b *testing.B) {
 // clientOf links a client to a member over loopback; handler is that of the member.
 func clientOf(b *testing.B, handler transport.Handler) (from *Endpoint, to transport.Peer) {
 	keys := transporttest.Keys(2)
-	member, err := New(Config{Key: keys[0], Listener: listen(b), Config: transport.Config{Handler: handler}})
+	member, err := New(Config{Key: keys[0], Listener: listen(b), Handler: handler})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = member.Close() })
 	members := map[transport.Peer]string{member.self: member.Addr().String()}
-	client, err := New(Config{Key: keys[1], Config: transport.Config{Members: members, Handler: handler}})
+	client, err := New(Config{Key: keys[1], Members: members, Handler: handler})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = client.Close() })
 	require.Eventually(b, func() bool { return client.Links()[0].Connected }, 10*time.Second, time.Millisecond)

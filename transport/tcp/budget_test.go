@@ -53,8 +53,8 @@ type budgeted struct {
 func withBudget(t *testing.T, test func(*testing.T, *budgeted)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &budgeted{t: t, listener: &piped{conns: make(chan net.Conn)}}
-		cfg := Config{Key: victim, Listener: b.listener, InsecurePlaintext: true}
-		cfg.Members = map[transport.Peer]string{memberID: "no address"}
+		cfg := Config{Key: victim, Listener: b.listener, InsecurePlaintext: true,
+			Members: map[transport.Peer]string{memberID: "no address"}}
 		cfg.Limits.ClientBacklogBytesMax = testBudget
 		cfg.Handler = func(transport.Peer, []byte) {
 			b.handled.Add(1)

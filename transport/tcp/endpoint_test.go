@@ -18,7 +18,7 @@ import (
 func ignoreFrames(transport.Peer, []byte) {}
 
 func TestValidate(t *testing.T) {
-	good := func() Config { return Config{Config: transport.Config{Handler: ignoreFrames}, Key: victim} }
+	good := func() Config { return Config{Handler: ignoreFrames, Key: victim} }
 	c := good()
 	require.NoError(t, c.Validate(), "zero values have defaults")
 	for name, edit := range map[string]func(*Config){
@@ -44,7 +44,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestDialOnlyHasNoAddress(t *testing.T) {
-	e, err := New(Config{Config: transport.Config{Handler: ignoreFrames}, Key: victim})
+	e, err := New(Config{Handler: ignoreFrames, Key: victim})
 	require.NoError(t, err)
 	require.Nil(t, e.Addr())
 	require.NoError(t, e.Close())

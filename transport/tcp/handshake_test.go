@@ -77,7 +77,7 @@ func plainVictim(t *testing.T) *Endpoint {
 
 // loneClient returns a client that has no members.
 func loneClient(t *testing.T) *Endpoint {
-	return (&fixture{t: t}).start(Config{Key: attacker, Config: transport.Config{Handler: ignoreFrames}})
+	return (&fixture{t: t}).start(Config{Key: attacker, Handler: ignoreFrames})
 }
 
 // onlyMember makes the holder of a key the only member of e, without starting to dial it.

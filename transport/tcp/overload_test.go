@@ -152,7 +152,7 @@ func TestCrowdAtSlowSigner(t *testing.T) {
 func TestCrowdDelaysOnlyItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		member, client := crowdKeys[100], crowdKeys[101]
-		p := startPiped(t, Config{Config: transport.Config{Members: map[transport.Peer]string{transporttest.PeerOf(member): "127.0.0.1:1"}}})
+		p := startPiped(t, Config{Members: map[transport.Peer]string{transporttest.PeerOf(member): "127.0.0.1:1"}})
 		var crowd sync.WaitGroup
 		defer crowd.Wait()
 		crowd.Go(func() { p.crowd(20, 1) })

@@ -52,14 +52,14 @@ func TestBatchIsOneWrite(t *testing.T) {
 	members := map[transport.Peer]string{transporttest.PeerOf(keys[0]): server.Listener.Addr().String()}
 	up := make(chan struct{}, 1)
 	accepts, err := New(Config{
-		Config: transport.Config{Members: members, Handler: func(transport.Peer, []byte) {}, OnUp: func(transport.Peer) { up <- struct{}{} }},
-		Key:    keys[0], Listener: server, PingInterval: time.Minute, IdleTimeout: 2 * time.Minute,
+		Members: members, Handler: func(transport.Peer, []byte) {}, OnUp: func(transport.Peer) { up <- struct{}{} },
+		Key: keys[0], Listener: server, PingInterval: time.Minute, IdleTimeout: 2 * time.Minute,
 	})
 	require.NoError(t, err)
 	defer accepts.Close()
 	dials, err := New(Config{
-		Config: transport.Config{Members: members, Handler: func(_ transport.Peer, data []byte) { got <- len(data) }},
-		Key:    keys[1], PingInterval: time.Minute, IdleTimeout: 2 * time.Minute,
+		Members: members, Handler: func(_ transport.Peer, data []byte) { got <- len(data) },
+		Key: keys[1], PingInterval: time.Minute, IdleTimeout: 2 * time.Minute,
 	})
 	require.NoError(t, err)
 	defer dials.Close()

@@ -40,7 +40,7 @@ func (e unserved) link(role transport.Role) (*link, net.Conn) {
 	require.NoError(e.t, err)
 	near, err := listener.Accept()
 	require.NoError(e.t, err)
-	l := e.newLink(&peer{Peer: links.Peer{Role: role}}, newSocket(near), links.NewQueue(1<<30, 1<<10), false)
+	l := e.newLink(&peer{Role: role}, newSocket(near), links.NewQueue(1<<30, 1<<10), false)
 	e.t.Cleanup(func() { l.end(nil); _ = far.Close() })
 	require.True(e.t, l.queue.Release())
 	return l, far

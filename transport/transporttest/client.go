@@ -71,7 +71,7 @@ func testClientFrameSizes(t *testing.T, f Fabric) {
 // A client above ClientsMax is refused and affects no other; it is admitted once another leaves.
 func testClientsMax(t *testing.T, f Fabric) {
 	keys := Keys(5)
-	a := join(t, f, Spec{Key: keys[0], Members: PeersOf(keys[:2]), Config: transport.Config{Limits: transport.Limits{ClientsMax: 2}}})
+	a := join(t, f, Spec{Key: keys[0], Members: PeersOf(keys[:2]), Limits: transport.Limits{ClientsMax: 2}})
 	first, second := joinClient(t, f, keys[2], a), joinClient(t, f, keys[3], a)
 	a.awaitLink(first, second)
 	third := joinClient(t, f, keys[4], a)
@@ -91,7 +91,7 @@ func testClientsMax(t *testing.T, f Fabric) {
 func testAdmit(t *testing.T, f Fabric) {
 	keys := Keys(3)
 	welcome := PeerOf(keys[1])
-	a := join(t, f, Spec{Key: keys[0], Config: transport.Config{Admit: func(p transport.Peer) bool { return p == welcome }}})
+	a := join(t, f, Spec{Key: keys[0], Admit: func(p transport.Peer) bool { return p == welcome }})
 	stranger, friend := joinClient(t, f, keys[2], a), joinClient(t, f, keys[1], a)
 	a.awaitLink(friend)
 	stranger.eventually(func() bool {

@@ -22,7 +22,7 @@ const incomingBytesMax = 100_000
 func testIncomingFrameSizes(t *testing.T, f Fabric) {
 	keys := Keys(8)
 	member := func(i int, limits transport.Limits, members ...transport.Peer) *node {
-		return join(t, f, Spec{Key: keys[i], Members: members, Config: transport.Config{Limits: limits}})
+		return join(t, f, Spec{Key: keys[i], Members: members, Limits: limits})
 	}
 	defaults, low := transport.Limits{}, transport.Limits{FrameBytesMax: incomingBytesMax}
 
@@ -39,7 +39,7 @@ func testIncomingFrameSizes(t *testing.T, f Fabric) {
 
 	low.ClientQueueBytesMax = incomingBytesMax // a client may apply either limit to replies
 	sender = member(6, defaults)
-	receiver = join(t, f, Spec{Key: keys[7], Members: PeersOf(keys[6:7]), DialOnly: true, Config: transport.Config{Limits: low}})
+	receiver = join(t, f, Spec{Key: keys[7], Members: PeersOf(keys[6:7]), DialOnly: true, Limits: low})
 	sender.exceedLimit(receiver, "FrameBytesMax, at a client")
 }
 

@@ -180,7 +180,7 @@ func cluster(t *testing.T, f Fabric, count int, limits transport.Limits) []*node
 	keys := Keys(count)
 	nodes := make([]*node, count)
 	for i := range nodes {
-		nodes[i] = join(t, f, Spec{Key: keys[i], Members: PeersOf(keys), Config: transport.Config{Limits: limits}})
+		nodes[i] = join(t, f, Spec{Key: keys[i], Members: PeersOf(keys), Limits: limits})
 	}
 	for i, n := range nodes {
 		n.awaitLink(nodes[i+1:]...)

@@ -84,10 +84,10 @@ func testSendFromOnUp(t *testing.T, f Fabric) {
 	var self *node
 	joined := make(chan struct{}) // OnUp may come before Join has returned
 	a := join(t, f, Spec{Key: keys[0], Members: PeersOf(keys)})
-	b := join(t, f, Spec{Key: keys[1], Members: PeersOf(keys), Config: transport.Config{OnUp: func(p transport.Peer) {
+	b := join(t, f, Spec{Key: keys[1], Members: PeersOf(keys), OnUp: func(p transport.Peer) {
 		<-joined
 		self.Send(p, control("newest vote"))
-	}}})
+	}})
 	self = b
 	close(joined)
 	for round := 1; round <= 3; round++ {

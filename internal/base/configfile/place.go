@@ -120,7 +120,7 @@ func (p Path) Beside(file string, env func(string) (string, bool)) (string, erro
 	if runtime.GOOS != "windows" && (strings.Contains(s, `\`) || drive.MatchString(s)) {
 		return "", errors.New("this is a Windows path; use / to separate directories")
 	}
-	if rest := strings.TrimPrefix(s, "~"); rest != s {
+	if rest, ok := strings.CutPrefix(s, "~"); ok {
 		if rest != "" && !os.IsPathSeparator(rest[0]) {
 			return "", errors.New("cannot expand another user's home directory; write the full path")
 		}

@@ -22,7 +22,7 @@ func TestParseChallenge(t *testing.T) {
 }
 
 func TestParseReportsTruncation(t *testing.T) {
-	p := Proof{Certs: []byte("c"), Question: Question{Query: []byte("q")}, Answer: []byte{0, 1}}
+	p := Proof{Certs: []byte("c"), Query: []byte("q"), Answer: []byte{0, 1}}
 	encoded := p.Encode()
 	require.Len(t, encoded, p.Size())
 	for n := len(Header); n < len(encoded); n++ {

@@ -257,7 +257,7 @@ func TestUse(t *testing.T) { if p.F(-1) != 0 { t.Fail() } }
 func TestNearestTestsRunFirst(t *testing.T) {
 	var c campaign
 	for _, pkg := range []string{"client", "pbft", "pbft/core", "pbft/core/internal/kernel"} {
-		c.checks = append(c.checks, &check{suite: &suite{pkg: pkg}, profile: profile{Changed: []int{1}}})
+		c.checks = append(c.checks, &check{suite: &suite{pkg: pkg}, Changed: []int{1}})
 	}
 
 	var order []string

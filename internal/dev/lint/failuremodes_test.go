@@ -45,7 +45,7 @@ func checkProof(p *proof, all []*file) (missing []string) {
 		}
 		return missing
 	}
-	for _, id := range strings.Split(p.without, "+") {
+	for id := range strings.SplitSeq(p.without, "+") {
 		if !slices.ContainsFunc(bug.All(), func(b bug.Bug) bool { return b.ID == id && b.Waits == "" }) {
 			missing = append(missing, id)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"go/ast"
+	"maps"
 	"strings"
 	"testing"
 
@@ -44,9 +45,7 @@ func TestSize(t *testing.T) {
 	large := make(map[string]int)
 	for _, f := range productFiles(t) {
 		if f.source() {
-			for what, lines := range checkSize(f) {
-				large[what] = lines
-			}
+			maps.Copy(large, checkSize(f))
 		}
 	}
 	ratchet(t, "size.txt", large)

@@ -182,7 +182,7 @@ func TestCutLinks(t *testing.T) {
 		"02 20 ":                   {Fault: Fault{Kind: Bridge}, ids: []int{0}, others: []int{2}},
 		"":                         {Fault: Fault{Kind: Crash}, ids: []int{0}},
 	} {
-		r, cut := &runner{replicas: make([]replica, 3), active: []*action{a, {Fault: Fault{Kind: SlowLinks}, ids: upTo(3)}}}, ""
+		r, cut := &runner{replicas: make([]replica, 3), active: []*action{a, {Kind: SlowLinks, ids: upTo(3)}}}, ""
 		for from, links := range r.conditions().Links {
 			for to, link := range links {
 				if link.Cut {

@@ -102,7 +102,7 @@ func (c *Caller) countAnswers(x *Call, member int, r *message.Reply, now clock.I
 // countAnswer counts a member's result for one operation. It ends the operation once f+1 members agree, or once that
 // has become impossible.
 func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result []byte) {
-	s := answer{member: member, Result: Result{Replica: r.Replica, Size: uint64(len(result))}}
+	s := answer{member: member, Replica: r.Replica, Size: uint64(len(result))}
 	if r.Code == message.ReplyOK {
 		s.Start = bytes.Clone(result[:min(len(result), shownBytes)])
 	} else {

@@ -182,7 +182,7 @@ func (t *Table) examine(x *slot, from int) {
 		t.encoder = t.code.encoder()
 	}
 	t.work.Decode = append(t.work.Decode, &Job{
-		Rank: message.Rank{Epoch: p.Epoch, View: p.View, Seq: p.Seq}, Primary: w.Members.Primary(p.View), Size: int(p.Size),
+		Epoch: p.Epoch, View: p.View, Seq: p.Seq, Primary: w.Members.Primary(p.View), Size: int(p.Size),
 		code: t.code, encoder: t.encoder, pieces: slices.DeleteFunc(slices.Clone(x.by), func(q *message.Piece) bool { return !matches(q, p) }),
 	})
 	x.decoded = true

@@ -103,7 +103,7 @@ func TestRequestDigestsAreKeptForSigning(t *testing.T) {
 func TestDiverged(t *testing.T) {
 	own := core.Executed{Seq: 2, State: message.Digest{1}, Clients: message.Digest{2}}
 	stable := func(state, clients message.Digest) *message.CheckpointCert {
-		return &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: own.Seq, State: state, Clients: clients}}
+		return &message.CheckpointCert{Seq: own.Seq, State: state, Clients: clients}
 	}
 	var diverged *core.DivergedError
 

@@ -28,8 +28,8 @@ func TestPiecesStayWithinTheReceiversWindow(t *testing.T) {
 // A job may end after its view or its epoch (spec P3).
 func TestInvalidPiecesCountOnlyInTheirView(t *testing.T) {
 	r := start(t, genesis(1, 1, 1, 1), 1)
-	r.InvalidPieces(r.now, &dispersal.Job{Rank: message.Rank{View: 4}})
-	r.InvalidPieces(r.now, &dispersal.Job{Rank: message.Rank{Epoch: 1}})
+	r.InvalidPieces(r.now, &dispersal.Job{View: 4})
+	r.InvalidPieces(r.now, &dispersal.Job{Epoch: 1})
 	require.False(t, r.Core().Status().Suspected)
 	r.InvalidPieces(r.now, &dispersal.Job{})
 	r.InvalidPieces(r.now, &dispersal.Job{})

@@ -144,7 +144,7 @@ func (r *replica) decide(in node.Input) {
 	_, decided := r.turn(in)
 	require.NotEmpty(r.t, decided)
 	for _, d := range decided {
-		r.Executed(r.now, node.Execution{Executed: core.Executed{Seq: d.Point.Seq}})
+		r.Executed(r.now, node.Execution{Seq: d.Point.Seq})
 	}
 }
 

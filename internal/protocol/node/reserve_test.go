@@ -63,7 +63,7 @@ func TestSuccessfulOpeningNeedsNoReservation(t *testing.T) {
 
 	r.turn(node.Input{})
 	r.turn(node.Input{})
-	r.Executed(r.now, node.Execution{Executed: core.Executed{Seq: 1}})
+	r.Executed(r.now, node.Execution{Seq: 1})
 	r.turn(node.Input{})
 
 	require.Zero(t, r.requests)

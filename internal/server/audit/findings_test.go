@@ -249,7 +249,7 @@ func TestSnapshotWithoutACheckpoint(t *testing.T) {
 	for condition, want := range map[recovery.Condition]Severity{recovery.Wrong: Remark, recovery.Damaged: Faulty} {
 		a := &Auditor{log: new(setup.FoundLog)}
 
-		a.checkSnapshot(&recovery.File{Snapshot: recovery.Snapshot{Seq: 8, Condition: condition}})
+		a.checkSnapshot(&recovery.File{Seq: 8, Condition: condition})
 
 		require.Equal(t, want, a.Worst)
 	}

@@ -126,7 +126,7 @@ type logSummary struct {
 
 func (r *replica) readLog(ctx context.Context, oldest uint32, applied message.Seq) (logSummary, error) {
 	if _, err := wal.NewReader(r.logDir, wal.Options{}); errors.Is(err, storage.ErrNotExist) {
-		return logSummary{Remains: audit.Remains{Again: r.node.Settings.Again}}, nil
+		return logSummary{Again: r.node.Settings.Again}, nil
 	}
 	n, progress := r.node, cli.NewProgress()
 	defer progress.Clear()

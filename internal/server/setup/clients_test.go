@@ -175,7 +175,7 @@ func TestReloadReplacesTheFirstList(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, e.Close()) })
 	key, err := NewKey(t.TempDir())
 	require.NoError(t, err)
-	c, err := tcp.New(tcp.Config{Key: key.TLSKey(), Config: transport.Config{Handler: ignore, Members: n.Members}})
+	c, err := tcp.New(tcp.Config{Key: key.TLSKey(), Handler: ignore, Members: n.Members})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	await := func(admitted bool) {

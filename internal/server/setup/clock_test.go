@@ -9,7 +9,7 @@ import (
 )
 
 func TestOnlySharedOrVouchedClocksAreTrusted(t *testing.T) {
-	n := &Node{Cluster: Cluster{Members: map[transport.Peer]string{{1}: "127.0.0.1:1", {2}: "localhost:2"}}}
+	n := &Node{Members: map[transport.Peer]string{{1}: "127.0.0.1:1", {2}: "localhost:2"}}
 	require.True(t, n.trustsClock())
 
 	n.Members[transport.Peer{3}] = "replica.example.com:3"

@@ -36,7 +36,7 @@ func fetching(t *testing.T) (*fetcher, *message.Members) {
 	require.NoError(t, err)
 	members := c.Epochs.Members()
 	return &fetcher{
-		Fetch: Fetch{Key: key, Via: "there:1", Members: true}, cluster: c,
+		Key: key, Via: "there:1", Members: true, cluster: c,
 		net: &Links{Endpoint: answering{key: members.At(0).Key}}, wrong: make(map[transport.Peer]string),
 	}, members
 }

@@ -55,7 +55,7 @@ func TestMovedWhileDown(t *testing.T) {
 	key, err := setup.NewKey(filepath.Join(dir, "client"))
 	require.NoError(t, err)
 	connect := func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
-		return tcp.New(tcp.Config{Key: key.TLSKey(), Config: transport.Config{Members: moved.Members, Handler: h, OnUp: up}})
+		return tcp.New(tcp.Config{Key: key.TLSKey(), Members: moved.Members, Handler: h, OnUp: up})
 	}
 	admin, err := client.New(client.Config{Genesis: moved.Genesis, Key: key, Connect: connect})
 	require.NoError(t, err)

@@ -239,7 +239,7 @@ func (c *checker) takeBlocks(data []byte) ([]Block, error) {
 		if replacesEnd(c.Epochs, at) {
 			return nil, fmt.Errorf("block %d is not the one that ends its epoch", at.Seq)
 		}
-		list[i] = Block{Block: message.Block{Header: h, Payload: payload}, Parent: c.Last.Chain, Point: at}
+		list[i] = Block{Header: h, Payload: payload, Parent: c.Last.Chain, Point: at}
 		c.Last, c.Blocks = at, c.Blocks+1
 		for k := range payload.Requests {
 			c.Operations += uint64(payload.Requests[k].Count())

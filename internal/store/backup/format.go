@@ -81,7 +81,7 @@ type recordWriter struct {
 }
 
 func newRecordWriter(out io.Writer) *recordWriter {
-	w := &recordWriter{digester: digester{hash: sha256.New()}, out: bufio.NewWriterSize(out, 64<<10)}
+	w := &recordWriter{hash: sha256.New(), out: bufio.NewWriterSize(out, 64<<10)}
 	w.write(binary.BigEndian.AppendUint32([]byte(magic), version))
 	return w
 }
@@ -113,7 +113,7 @@ type recordReader struct {
 }
 
 func newRecordReader(in io.Reader) (*recordReader, error) {
-	r := &recordReader{digester: digester{hash: sha256.New()}, in: bufio.NewReader(in)}
+	r := &recordReader{hash: sha256.New(), in: bufio.NewReader(in)}
 	head := make([]byte, len(magic)+4)
 	if err := r.read(head); err != nil {
 		return nil, err

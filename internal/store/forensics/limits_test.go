@@ -52,7 +52,7 @@ func (l repeated) Segment(_ uint64, visit func(*core.Record)) error {
 
 // A log of huge certificates takes no more than its share of memory.
 func TestForgedLogTakesBoundedMemory(t *testing.T) {
-	cert := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 1}}
+	cert := &message.CheckpointCert{Seq: 1}
 	var frame []byte
 	for n := 64; n <= 4096; n *= 2 {
 		cert.Votes = nil

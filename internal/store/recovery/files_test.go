@@ -56,7 +56,7 @@ func TestWhatVouchesForAManifest(t *testing.T) {
 			require.NoError(t, f.WriteNote(tc.note, NotTried))
 		}
 		if tc.stable != nil {
-			stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 8, Chain: tc.stable.Point.Chain}}
+			stable = &message.CheckpointCert{Seq: 8, Chain: tc.stable.Point.Chain}
 		}
 
 		found := surveyOne(t, f, stable)

@@ -24,7 +24,7 @@ type memory struct {
 }
 
 func openMemory() *DB {
-	d := &DB{dir: "memory", head: head{hash: newLattice()}}
+	d := &DB{dir: "memory", hash: newLattice()}
 	d.memory = &memory{hashed: d.Image(), metas: make(map[message.Seq][]byte)}
 	return d
 }

@@ -142,7 +142,7 @@ func secondEpoch(t *testing.T, n *parttest.Node) *message.Door {
 	end := message.EpochCert{Members: n.Door.Members().List()}
 	next, err := message.NewMembers(1, end.Members)
 	require.NoError(t, err)
-	vote := message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: parttest.Interval, Members: next.Digest()}}
+	vote := message.Checkpoint{Seq: parttest.Interval, Members: next.Digest()}
 	sig, err := n.Key.Sign(vote.AppendSigned(nil, n.Door.Cluster()))
 	require.NoError(t, err)
 	end.Stable = message.CheckpointCert{CheckpointBody: vote.CheckpointBody, Votes: []message.CertVote{{Seq: parttest.Interval, Sig: sig}}}

@@ -37,8 +37,8 @@ func newDisk(t *testing.T) disk {
 	require.NoError(t, table.Follow(n.Door.Members(), nil))
 	at := message.Point{Seq: 8, Chain: message.Digest{8}}
 	stable := &message.CheckpointCert{
-		CheckpointBody: message.CheckpointBody{Seq: at.Seq, Chain: at.Chain, State: app.Digest(), Clients: table.Digest()},
-		Votes:          []message.CertVote{{Seq: at.Seq, Sig: make([]byte, message.SignatureSize)}},
+		Seq: at.Seq, Chain: at.Chain, State: app.Digest(), Clients: table.Digest(),
+		Votes: []message.CertVote{{Seq: at.Seq, Sig: make([]byte, message.SignatureSize)}},
 	}
 	require.NoError(t, n.Store.Compact(9))
 	_, err := n.Store.Write([]core.Output{{Persist: []core.Record{{Kind: core.RecordStable, Message: stable}}}}, nil, true)
@@ -87,7 +87,7 @@ func (a *database) Restore(r io.Reader) error {
 // A durable application keeps the wrong state that a faulty Restore has left. No later start resumes from it, even
 // after the operator has moved the snapshot away, as the error advises (spec R7).
 func TestFailedRestoreIsNeverResumed(t *testing.T) {
-	d, app := newDisk(t), &database{Tape: parttest.Tape{Lossy: true}}
+	d, app := newDisk(t), &database{Lossy: true}
 	_, err := d.start(t, app)
 	require.ErrorIs(t, err, life.ErrApplication)
 	require.NoError(t, d.files.Dir.Remove(8))
@@ -98,7 +98,7 @@ func TestFailedRestoreIsNeverResumed(t *testing.T) {
 // A durable application that lies below every session table must not continue with the table of a later snapshot,
 // because it would skip the blocks between them. It restores that snapshot (spec X7).
 func TestApplicationBelowEveryTable(t *testing.T) {
-	app := &database{Tape: parttest.Tape{Data: []byte("old")}, applied: 3}
+	app := &database{Data: []byte("old"), applied: 3}
 	from, err := newDisk(t).start(t, app)
 	require.NoError(t, err)
 	require.Equal(t, "state", string(app.Data))
@@ -157,7 +157,7 @@ func TestAbortedRestoreKeepsTheSnapshot(t *testing.T) {
 // which it diverges has confirmed that state. The certificate of that checkpoint may be saved before the state is
 // compared.
 func TestDivergenceOfAnUnconfirmedState(t *testing.T) {
-	stable := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 80}}
+	stable := &message.CheckpointCert{Seq: 80}
 	stable.SetAgain(1)
 	o := &Origin{again: 1, snapshot: 64}
 	o.OnStable(stable)
@@ -167,7 +167,7 @@ func TestDivergenceOfAnUnconfirmedState(t *testing.T) {
 
 func TestDivergenceOfADurableApplication(t *testing.T) {
 	o := &Origin{resumed: 70}
-	o.OnStable(&message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 80}})
+	o.OnStable(&message.CheckpointCert{Seq: 80})
 	first, later := o.Explain(&core.DivergedError{Seq: 80}), o.Explain(&core.DivergedError{Seq: 84})
 	require.ErrorContains(t, first, "resumed from its own storage after block 70")
 	require.NotContains(t, later.Error(), "resumed")
@@ -182,7 +182,7 @@ func TestEarlierCheckpointConfirmsNothing(t *testing.T) {
 	require.NoError(t, err)
 	o := from.Origin
 	o.snapshot = 8
-	o.OnStable(&message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 4}})
+	o.OnStable(&message.CheckpointCert{Seq: 4})
 	require.ErrorIs(t, o.Explain(&core.DivergedError{Seq: 8}), ErrUnconfirmedSnapshot)
 }
 

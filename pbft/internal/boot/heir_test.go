@@ -19,7 +19,7 @@ func forgeSession(stream []byte) { stream[bytes.Index(stream, idleClient[:])]++ 
 func forgeState(stream []byte)   { stream[len(stream)-1]++ }
 
 func (r *restored) emptyDurable() *durable {
-	return &durable{volatile: volatile{site: r.site}, metas: map[message.Seq][]byte{}}
+	return &durable{site: r.site, metas: map[message.Seq][]byte{}}
 }
 
 // interrupt ends a start at its nth call of the storage or the application. It reports whether there were so many.
@@ -179,7 +179,7 @@ func TestOutgrownBackupIsNotExecuted(t *testing.T) {
 	app = r.emptyDurable()
 	_, err = r.start(t, app, app.execute)
 	require.ErrorContains(t, err, "version 0")
-	stable := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: 12}, Votes: votes(12)}
+	stable := &message.CheckpointCert{Seq: 12, Votes: votes(12)}
 	_, err = r.store.Write([]core.Output{{Persist: []core.Record{{Kind: core.RecordStable, Message: stable}}}}, nil, true)
 	require.NoError(t, err)
 

@@ -24,7 +24,7 @@ func withJoiner(t *testing.T) (*message.Genesis, message.EpochCert) {
 	cluster, _, err := g.Cluster()
 	require.NoError(t, err)
 	next := backuptest.Must(message.NewMembers(1, []message.Member{g.Members[0], joiner}))
-	vote := message.Checkpoint{CheckpointBody: message.CheckpointBody{Seq: 4, Members: next.Digest()}}
+	vote := message.Checkpoint{Seq: 4, Members: next.Digest()}
 	votes := []message.CertVote{{Seq: 4, Sig: backuptest.Must(key.Sign(vote.AppendSigned(nil, cluster)))}}
 	return g, message.EpochCert{Stable: message.CheckpointCert{CheckpointBody: vote.CheckpointBody, Votes: votes}, Members: next.List()}
 }

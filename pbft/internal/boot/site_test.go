@@ -115,7 +115,7 @@ func votes(seq message.Seq) []message.CertVote {
 func (d *site) stable(seqs ...message.Seq) {
 	for _, seq := range seqs {
 		x, e := d.after(seq, d.volatile())
-		cert := &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: seq, Chain: x.Point().Chain, State: e.State, Clients: e.Clients}, Votes: votes(seq)}
+		cert := &message.CheckpointCert{Seq: seq, Chain: x.Point().Chain, State: e.State, Clients: e.Clients, Votes: votes(seq)}
 		cert.SetAgain(d.again)
 		d.write(core.Record{Kind: core.RecordStable, Message: cert})
 	}
@@ -316,7 +316,7 @@ type volatile struct {
 func (d *site) volatile() *volatile { return &volatile{site: d} }
 
 // lossy returns an application that restores a wrong state.
-func (d *site) lossy() *volatile { return &volatile{site: d, Tape: parttest.Tape{Lossy: true}} }
+func (d *site) lossy() *volatile { return &volatile{site: d, Lossy: true} }
 
 func (a *volatile) execute(b exec.Batch) [][]byte { return a.Append(b.Executed) }
 func (a *volatile) state() string                 { return string(a.Data) }
@@ -345,7 +345,7 @@ type durable struct {
 
 // durable returns an application that has applied the blocks up to seq.
 func (d *site) durable(seq message.Seq) *durable {
-	a := &durable{volatile: volatile{site: d}, metas: map[message.Seq][]byte{}}
+	a := &durable{site: d, metas: map[message.Seq][]byte{}}
 	d.after(seq, a)
 	return a
 }

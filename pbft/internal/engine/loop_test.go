@@ -103,7 +103,7 @@ func TestWhichStopsAreGraceful(t *testing.T) {
 		require.True(t, newQuartet(t, nil).stopsGracefully(nil))
 		require.False(t, newQuartet(t, nil).stopsGracefully(errDisk))
 
-		unsigned := newQuartet(t, func(cfg *Config) { cfg.Key, cfg.NewestLevel = failingKey{cfg.Key}, 1 })
+		unsigned := newQuartet(t, func(cfg *Config) { cfg.Key = failingKey{cfg.Key} })
 		time.Sleep(statementRepeat)
 		require.False(t, unsigned.stopsGracefully(nil), "a statement was not signed")
 

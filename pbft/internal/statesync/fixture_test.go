@@ -119,7 +119,7 @@ func (s *sample) certify() {
 		m.Chunks = append(m.Chunks, sha256.Sum256(chunk))
 	}
 	s.Cert = message.SnapshotCert{Seq: m.Point.Seq, Root: m.Root()}
-	s.Checkpoint = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: m.Point.Seq, State: m.State, Clients: m.Clients}}
+	s.Checkpoint = &message.CheckpointCert{Seq: m.Point.Seq, State: m.State, Clients: m.Clients}
 }
 
 // write stores the snapshot and its certificate.

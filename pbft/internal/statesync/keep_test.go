@@ -29,7 +29,7 @@ func TestSnapshotsSetAsideAreRemoved(t *testing.T) {
 		require.NoError(t, err)
 		own[seq] = transfer.Own{Seq: seq, Root: m.Root()}
 	}
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: n.Door.Members(), Interval: parttest.Interval}}
+	cfg := transfer.Config{Members: n.Door.Members(), Interval: parttest.Interval}
 	e, err := New(files, n.Store, cfg, Start{Kept: []transfer.Own{own[8]}})
 	require.NoError(t, err)
 	_, err = e.readPart(&message.FetchState{Seq: 8, Root: own[8].Root})
@@ -65,7 +65,7 @@ func readyToCompact(t *testing.T, test Test) (*Service, *compactingHost) {
 		require.NoError(t, err)
 		kept = append(kept, transfer.Own{Seq: seq, Root: m.Root(), Cert: &message.SnapshotCert{Seq: seq, Root: m.Root()}})
 	}
-	cfg := transfer.Config{KeeperConfig: transfer.KeeperConfig{Members: n.Door.Members(), Interval: parttest.Interval, KeepBytes: 1}}
+	cfg := transfer.Config{Members: n.Door.Members(), Interval: parttest.Interval, KeepBytes: 1}
 	e, err := New(NewFiles(n.Life, recovery.Files{Files: n.Log}, test), n.Store, cfg, Start{})
 	require.NoError(t, err)
 	e.machine = transfer.NewMachine(cfg, kept, []transfer.Mark{{Seq: 8}, {Seq: 12, Bytes: 100}}, 1)

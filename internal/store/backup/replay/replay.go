@@ -69,7 +69,7 @@ func (p Replay) Found(g *message.Genesis, in io.Reader) error {
 	x, root := p.Executor, history.Root()
 	x.Load(x.Table().Successor(limits), x.Point())
 	for seq := g.Origin.Block + 1; seq <= root.Seq && err == nil; seq++ {
-		err = p.Steps.Execute(&backup.Block{Block: message.Block{Payload: new(message.Payload)}, Point: message.Point{Seq: seq, Chain: root.Chain}})
+		err = p.Steps.Execute(&backup.Block{Payload: new(message.Payload), Point: message.Point{Seq: seq, Chain: root.Chain}})
 	}
 	return err
 }

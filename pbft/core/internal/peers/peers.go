@@ -77,7 +77,7 @@ func (t *Table) inherit(old *Table) {
 	for i := range t.peers {
 		if k := old.Members.Index(t.Members.At(i).ID); k >= 0 {
 			p := &old.peers[k]
-			t.peers[i] = peer{Report: Report{Answered: p.Answered, Least: p.Least, RoundTrip: p.RoundTrip}, variation: p.variation}
+			t.peers[i] = peer{Answered: p.Answered, Least: p.Least, RoundTrip: p.RoundTrip, variation: p.variation}
 		}
 	}
 	t.syncCost, t.quorumRTT = old.syncCost, t.estimateQuorumRTT()

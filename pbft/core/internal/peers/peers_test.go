@@ -13,7 +13,7 @@ import (
 // Spec T2: only the first pong for a recent ping is a sample of the round trip.
 func TestWhichPongsAreSamples(t *testing.T) {
 	for echo, want := range map[uint64]clock.Duration{20: msec, 19: 0, 18: 0, 21: 0} {
-		x, p := Table{Env: &part.Env{Now: second(1).Add(msec)}, nonce: 20}, peer{Report: Report{Echo: 19}}
+		x, p := Table{Env: &part.Env{Now: second(1).Add(msec)}, nonce: 20}, peer{Echo: 19}
 		x.pinged[20%pingsKept] = second(1)
 
 		x.onPong(&p, echo)

@@ -72,7 +72,7 @@ func TestLongBlocksAhead(t *testing.T) {
 			m.Blocks = append(m.Blocks, message.BlockData{Header: h, Raw: make([]byte, bytes/4), Payload: &message.Payload{}})
 			at = message.Point{Seq: h.Seq, Chain: at.Chain.Extend(h.Digest())}
 		}
-		m.Stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: heldInterval, Chain: message.Fold(at.Chain, m.Links)}}
+		m.Stable = &message.CheckpointCert{Seq: heldInterval, Chain: message.Fold(at.Chain, m.Links)}
 		return m
 	}
 	require.Equal(t, [][2]message.Seq{{4, 9}, {9, 14}, {14, 19}}, askedAhead(answer(0, 800))[:3])
@@ -88,7 +88,7 @@ func TestBlocksAheadAreProved(t *testing.T) {
 		b := message.BlockData{Header: message.Header{Seq: from + 1}, Raw: make([]byte, bytes)}
 		b.Payload = &message.Payload{Raw: b.Raw}
 		m.Blocks = append(m.Blocks, b)
-		m.Stable = &message.CheckpointCert{CheckpointBody: message.CheckpointBody{Seq: from + 1, Chain: m.From.Chain.Extend(b.Header.Digest())}}
+		m.Stable = &message.CheckpointCert{Seq: from + 1, Chain: m.From.Chain.Extend(b.Header.Digest())}
 		return m
 	}
 	require.Equal(t, 5, heldAhead(answer(3, 5)))
