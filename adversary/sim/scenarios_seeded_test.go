@@ -73,7 +73,7 @@ var seededScenarios = []struct {
 	{"starve-latecomer", "C5", []string{"M420"}},
 	{"unsigned-clients", "X2", []string{"M158"}},
 	{"versions-1", "X8", []string{"M124", "M125"}},
-	{"versions-1", "I2", []string{"M127"}},
+	{"versions-1", "I18", []string{"M127"}},
 	{"versions-2", "I9", []string{"M128"}},
 	{"watches-1", "W2", []string{"M524"}},
 	{"watches-1", "W3", []string{"M525", "M528"}},

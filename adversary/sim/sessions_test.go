@@ -19,9 +19,10 @@ func TestReopenedSessions(t *testing.T) {
 	require.Greater(t, r.Requests, 20)
 }
 
-// If there are fewer sessions than clients, clients lose their sessions, open new ones, and are still served.
+// If there are fewer sessions than clients, clients lose their sessions, open new ones, and are still served. Only
+// level 0 evicts a session that is in use.
 func TestEvictedSessions(t *testing.T) {
-	sc := sim.Scenario{Seed: 3, Decisions: 60, Clients: 3, Ahead: 1, Sessions: 2, Heal: 500 * ms}
+	sc := sim.Scenario{Seed: 3, Decisions: 60, Clients: 3, Ahead: 1, Sessions: 2, Heal: 500 * ms, Levels: sim.Levels{Period: 1000 * ms}}
 	r := sim.Play(sc)
 	require.Nil(t, r.Failure)
 	require.Positive(t, r.Marks["session evicted under its client"])
