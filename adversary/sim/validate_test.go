@@ -44,7 +44,7 @@ func TestValidateRefuses(t *testing.T) {
 		"forwards a flood":          {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: sim.FloodEarly, Forwarded: true}}},
 		"op_size is 129":            {OpSize: 129, OpBytes: 128},
 		"pool = 2147483647":         {Pool: 1<<31 - 1},
-		"spec C9":                   {Flips: []sim.Flip{{Result: true}}},
+		"spec C9":                   {Flips: []sim.Flip{{Result: true}}, Levels: sim.Levels{Period: 1000 * ms}},
 		"drift period":              {Clocks: []sim.Clock{{Period: 1}}},
 	} {
 		t.Run(why, func(t *testing.T) {
