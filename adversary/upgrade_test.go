@@ -53,7 +53,7 @@ func upgrade(t *testing.T, next release) {
 	adversary.Upgrade(t,
 		func() pbft.Application { return &release{} },
 		func() pbft.Application { r := next; return &r },
-		adversary.Worlds(100), adversary.ShrinkFor(0),
+		adversary.Worlds(100), adversary.ShrinkFor(0), adversary.Decisions(5),
 		adversary.Workload(func(src adversary.Source) []byte {
 			return fmt.Appendf(nil, "%s %d ann", []string{"book", "cancel"}[src.Draw("verb", 2)], src.Draw("seat", 2))
 		}))
