@@ -52,9 +52,9 @@ func TestOnlyCompleteCampaignPasses(t *testing.T) {
 	require.NotContains(t, interrupted.String()+failed.String(), "Passed")
 }
 
-// Three replicas tolerate no fault, so the named behaviour never runs.
+// Two replicas tolerate no fault, whatever their powers, so the named behaviour never runs.
 func TestSimulateAdmitsThatNoReplicaWasByzantine(t *testing.T) {
-	out, errs, code := program(t, "simulate", "--seeds", "1", "--only", "silent", "--replicas", "3")
+	out, errs, code := program(t, "simulate", "--seeds", "1", "--only", "silent", "--replicas", "2")
 
 	require.Zero(t, code, errs)
 	require.Contains(t, out, "No run had a Byzantine replica.")
