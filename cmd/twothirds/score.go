@@ -81,7 +81,6 @@ false alarm, 2 for a usage error, 130 if it was interrupted.`,
 	cli.Number(cmd, &s.budget.Shrink, "shrink", 0, 0, cli.Forever, "CPU time to spend on minimizing each failing scenario (default no minimizing)")
 	cli.Number(cmd, &s.workers, "workers", runtime.GOMAXPROCS(0), 0, 1<<10, "number of runs to execute in parallel")
 	f.BoolVar(&s.firstKill, "first-kill", false, "give each strategy only the bugs that the strategies before it missed")
-	f.Bool("missing", false, "has no effect: an earlier result never replaces a search")
 	f.StringVar(&s.add, "add", "", "JSON results file to create or update; its earlier results do not count in the report")
 	f.StringVar(&s.doc, "doc", "", "Markdown file in which to write a summary, between its 'score: begin' and 'score: end' markers")
 	f.StringVar(&s.cases, "cases", "", "directory in which to save failing scenarios; replay them with TWOTHIRDS_BUG set")
