@@ -50,12 +50,6 @@ func (b *bench) again() *bench {
 
 func (b *bench) pass(d clock.Duration) { b.now = b.now.Add(d) }
 
-// passInUse lets time pass as if other operations kept the session from becoming idle.
-func (b *bench) passInUse(d clock.Duration) {
-	b.pass(d)
-	b.session.used = b.now
-}
-
 // submit submits an operation as Do does.
 func (b *bench) submit(data []byte) (*Call, *Op) {
 	o := &Op{Data: data}
