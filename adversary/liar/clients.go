@@ -88,9 +88,15 @@ func newHalfValid(e *Env) Sender {
 		case 2:
 			bad.Sig = flip(bad.Sig)
 		}
+		fresh := r.List[0] // a cache of signatures would leave the copy alone in its batch
+		fresh.Client = e.Key.Public()
+		if e.Door.SignRequest(e.Key, &fresh) != nil {
+			return
+		}
+		list := append(r.List[:len(r.List):len(r.List)], fresh, bad)
 		e.each(func(to message.ReplicaID) {
 			if e.Draw("to", 2) == 0 {
-				e.Send(to, &message.Requests{List: append(r.List[:len(r.List):len(r.List)], bad)})
+				e.Send(to, &message.Requests{List: list})
 			}
 		})
 	})

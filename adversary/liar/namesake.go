@@ -69,8 +69,9 @@ func (n *namesake) propose() {
 		return
 	}
 	most := min(2, len(n.list))
-	b := message.Body{Parent: n.tip.Chain, Raw: message.AppendBatch(nil, n.list[:most])}
-	b.Header = message.Header{Epoch: e.Members().Epoch(), View: n.view, Seq: n.tip.Seq + 1, PayloadKind: message.PayloadBatch}
+	payload := message.Payload{Requests: n.list[:most]}
+	b := message.Body{Parent: n.tip.Chain, Raw: message.AppendBatch(nil, payload.Requests)}
+	b.Header = message.Header{Epoch: e.Members().Epoch(), View: n.view, Seq: n.tip.Seq + 1, PayloadKind: payload.Kind()}
 	b.Header.SetPayload(b.Raw)
 	n.list = n.list[most:]
 	n.tip = message.Point{Seq: b.Header.Seq, Chain: b.Parent.Extend(b.Header.Digest())}
