@@ -48,7 +48,7 @@ func (t Testnet) Write(dir string) error {
 		return fmt.Errorf("%w: %w", pbft.ErrConfig, err)
 	}
 	cluster := setup.Testnet{
-		Dir: dir, Spares: t.Spares, Keys: t.Keys, Powers: t.Powers, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.NewestLevel(),
+		Dir: dir, Spares: t.Spares, Keys: t.Keys, Powers: t.Powers, Interval: uint64(cmp.Or(t.Interval, 128)), Level: message.FoundingLevel,
 		OpBytes: t.OpBytes, Keep: t.KeepBytes, InitialData: t.InitialData,
 	}
 	for i, address := range t.Addresses {

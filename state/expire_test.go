@@ -311,12 +311,12 @@ func TestTrialLetsAFirstStepWaitForRecalledDeadlines(t *testing.T) {
 		return nil
 	}
 	store, _ := extension.As[extension.Store](h.Store)
-	_, err := store.TryVersions("")
+	_, err := store.TryVersions("", 0)
 	require.ErrorIs(t, err, state.ErrSetAside, "nothing is recalled")
 
 	h.set("hard")
 
-	_, err = store.TryVersions("")
+	_, err = store.TryVersions("", 0)
 	require.NoError(t, err)
 }
 
@@ -416,7 +416,7 @@ func TestTrialLetsAFirstStepWaitForItsScan(t *testing.T) {
 		h.onExpire = func(tx *state.Tx, _ string) error { return h.seats.Put(tx, 5000) }
 		store, _ := extension.As[extension.Store](h.Store)
 
-		offered, _ := store.TryVersions("")
+		offered, _ := store.TryVersions("", 0)
 
 		require.Equal(t, want, offered)
 	}

@@ -19,6 +19,7 @@ const (
 	eventsKey       = "b"
 	timeKey         = "c"
 	freshKey        = "cf"
+	askedKey        = "cq"
 	deadlinePrefix  = "d" // and the name
 	eventPrefix     = "e" // and the number
 	scheduledPrefix = "f" // and the time and the serial number
@@ -65,6 +66,8 @@ func describeBookkeeping(key string, value []byte) string {
 		return fmt.Sprintf("agreed time %s (read after block %d)", formatTime(m.Now), m.Answered)
 	case key == freshKey:
 		return "the agreed time is kept fresh"
+	case key == askedKey:
+		return fmt.Sprint("an operation has first asked for the time in block ", numberAt(value, 0))
 	case key == deploymentKey:
 		return fmt.Sprintf("users sign for the deployment %+q", value)
 	case strings.HasPrefix(key, headPrefix):

@@ -15,7 +15,7 @@ import (
 
 func (s *scripted) tryVersions() (uint32, error) {
 	store, _ := extension.As[extension.Store](s)
-	return store.TryVersions("")
+	return store.TryVersions("", 0)
 }
 
 // history returns the version, and the migrations that have had an effect.

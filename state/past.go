@@ -44,26 +44,27 @@ func (s settings) beyond(other settings) string {
 }
 
 // onEmptyState lends f block 1 of a new store in memory that has the same rules.
-func (s *Store) onEmptyState(initialData string, f func(*execution)) {
+func (s *Store) onEmptyState(initialData string, level uint32, f func(*execution)) {
 	empty, err := s.cfg.Open(statedb.InMemory)
 	s.must(err)
 	defer empty.Close()
 	empty.view(func(v *View) {
 		defer empty.db.UndoTo(0)
-		f(&execution{View: *v, block: &pbft.Block{Seq: 1, InitialData: initialData}})
+		f(&execution{View: *v, block: &pbft.Block{Seq: 1, Level: level, InitialData: initialData}})
 	})
 }
 
 // checkPast returns an error if the rules cannot have made the settings of the state.
 func (x *execution) checkPast() (err error) {
 	if x.get(versionKey) != nil {
-		x.store.onEmptyState(x.block.InitialData, func(empty *execution) { err = empty.repeatPast(&x.View) })
+		x.store.onEmptyState(x.block.InitialData, x.foundingLevel(), func(empty *execution) { err = empty.repeatPast(&x.View) })
 	}
 	return err
 }
 
 // repeatPast runs the migrations that an actual state has had, and returns the first difference of the settings.
 func (x *execution) repeatPast(actual *View) error {
+	x.found()
 	version := uint64(x.store.cfg.OldestVersion)
 	complete := version == 0
 	if !complete {
@@ -80,7 +81,7 @@ func (x *execution) repeatPast(actual *View) error {
 	}
 	if call := actual.settings().beyond(x.settings()); call != "" && complete {
 		return fmt.Errorf("the rules no longer call %s by version %d, but an earlier release did; "+
-			"restore that call in its original version", call, actual.Version())
+			"restore that call in its original version, because new members and restores replay the history with it (docs/editions.md)", call, actual.Version())
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func tryAfter(t *testing.T, old, next state.Config) (uint32, error) {
 	require.NoError(t, s.Close())
 	s = openStore(t, next, dir)
 	store, _ := extension.As[extension.Store](s)
-	newest, why := store.TryVersions("shop")
+	newest, why := store.TryVersions("shop", 0)
 	require.Equal(t, digest, s.Digest())
 	return newest, why
 }

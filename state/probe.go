@@ -49,11 +49,11 @@ func (s extended) InMemory(app any) func() pbft.Application {
 
 // TryInitialData runs the migration of block 1 on a new state in memory, and returns its error. Rules that no longer
 // support version 0 never run it, and pass.
-func (s extended) TryInitialData(data string) (err error) {
+func (s extended) TryInitialData(data string, level uint32) (err error) {
 	if s.cfg.OldestVersion > 0 {
 		return nil
 	}
-	s.onEmptyState(data, func(x *execution) { err = x.migrateTo(0) })
+	s.onEmptyState(data, level, func(x *execution) { err = x.migrateTo(0) })
 	if err != nil {
 		return migrationError(0, err)
 	}

@@ -9,28 +9,32 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Now returns the agreed time in UTC, which has certainly passed. Only [Tx.ResetTime] lowers it. Without
-// [Tx.RequireFreshNow] it can be far behind: the members read their clocks only when a deadline is due, and after a
-// transaction has called Now or set a deadline. It is the beginning of 1970 until then. So do not add a duration to it,
-// but use [Tx.SetDeadlineAfter].
+// Now returns the agreed time in UTC, which has certainly passed. Only [Tx.ResetTime] lowers it. For a duration, use
+// [Tx.SetDeadlineAfter].
 //
-// The first such transaction adds the time to the state, and so a deployed application needs a new version for it.
+// In an operation of a client, the time is at most about five seconds old, with the exceptions of docs/time.md. The first
+// such operation that calls Now is postponed until a quorum has read its clocks. In Expire, the time is at least that of
+// the deadline. In Migrate, Query and the operations of members (pbft.Replica.Submit), it can be as old as its last use,
+// and is the beginning of 1970 before the first. Before edition 3, that also holds for clients, unless a migration has
+// called [Tx.RequireFreshNow].
 //
-// It can be old in Migrate and Query even after RequireFreshNow. In Expire, it is at least the time of the deadline.
+// The first call adds the time to the state, and so a deployed application needs a new version for it.
 func (v *View) Now() time.Time {
-	v.usedTime, v.readNow = true, true
+	v.usedTime = true
+	v.readNow = true
+	if v.awaitsTime {
+		v.end(errNoTime)
+	}
 	if v.now != nil {
 		return readings.Time(*v.now)
 	}
 	return readings.Time(v.marks().Now)
 }
 
-// RequireFreshNow makes [View.Now] at most about five seconds old in the operations that clients send after this block.
-// If it is older, the voters hold such an operation back until they have read their clocks. Only Config.Migrate may call
-// this method. The limit grows if ordering is slow or the members' clocks differ (docs/time.md).
-//
-// Queries and the operations of members do not wait. A faulty member, or one whose clock is wrong or unsynchronized, can
-// let an operation pass.
+// RequireFreshNow has the voters hold back the operations of clients while the agreed time is over about five seconds
+// old, until they have read their clocks. Only Config.Migrate may call this method. From edition 3 on, the first
+// operation that calls [View.Now] does the same, and so does [Tx.RequireSignatures]. Deployed rules must keep their call,
+// because it writes to the state.
 func (tx *Tx) RequireFreshNow() {
 	tx.requireMigration("RequireFreshNow")
 	tx.usedTime = true
@@ -56,15 +60,17 @@ func (tx *Tx) ResetTime() {
 
 func (v *View) marks() readings.Marks { return readings.DecodeMarks(v.get(timeKey)) }
 
+func isMember(op pbft.Op) bool { return op.Members != nil && op.Members.IndexOfKey(op.Client) >= 0 }
+
 // takeReading reports whether an operation is a member's reading or request for readings, and keeps it for the end of the
 // block. A store that has never used the time knows neither, so that its results stay those of release 0.4.
 func (x *execution) takeReading(op pbft.Op) bool {
 	r, isReading := readings.Parse(op.Data)
-	if !isReading && string(op.Data) != readings.Request || op.Members == nil || op.Members.IndexOfKey(op.Client) < 0 {
+	if !isReading && string(op.Data) != readings.Request || !isMember(op) {
 		return false
 	}
 	if !isReading {
-		fresh := x.get(freshKey) != nil
+		fresh := x.keepsFresh()
 		x.usedTime = x.usedTime || fresh
 		return fresh
 	}
@@ -86,7 +92,7 @@ const stepBytes = 256 << 10
 // passTime ends a block. It counts the readings, starts the durations that they allow, and runs what is due.
 func (x *execution) passTime() {
 	stored := x.get(timeKey)
-	if stored == nil && !x.usedTime {
+	if stored == nil && !x.usedTime && !x.expiresQueries() {
 		return
 	}
 	a := readings.Decode(stored)
@@ -141,8 +147,9 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 		if stored := v.get(timeKey); stored != nil {
 			agenda = &readings.Agenda{
 				Agreement: readings.Decode(stored), Block: s.db.Seq(), Asked: min(s.asked, s.db.Seq()),
-				Deadline: v.awaited(scheduledPrefix, 0), Unstarted: v.awaited(unstartedPrefix, 0), Fresh: v.get(freshKey) != nil,
+				Deadline: v.awaited(scheduledPrefix, 0), Unstarted: v.awaited(unstartedPrefix, 0), Fresh: v.keepsFresh(),
 			}
+			agenda.Waiting = s.waitingClients(v)
 			agenda.Coming = agenda.Deadline
 			if agenda.Deadline <= agenda.Now {
 				agenda.Coming = v.awaited(scheduledPrefix, agenda.Now+1)

@@ -34,7 +34,8 @@ type View struct {
 	readNow  bool  // for package statetest
 	ended    error // see end
 
-	now *uint64 // the agreed time, if the caller has read it already
+	now        *uint64 // the agreed time, if the caller has read it already
+	awaitsTime bool    // Now ends the call, because the members have not read their clocks for it
 
 	read, readLimit reads
 	nesting         int // the loops that are open
@@ -116,6 +117,7 @@ type Tx struct {
 	spent   int // as the budget counts, without the result
 
 	migrating bool
+	mayReset  bool         // see AllowReset
 	reserved  *reservation // nil unless the outcome is to be remembered
 
 	predictions *predictions

@@ -119,7 +119,7 @@ func New(t TB, cfg Config) *Driver {
 		t: t, cfg: cfg, ring: cryptotest.NewRing(1), bases: map[message.View]message.Point{}, now: clock.At(int64(clock.Second)),
 		signatures: map[string][]byte{}, decided: map[message.Seq]message.Digest{},
 	}
-	g := message.Genesis{Name: "emu", Interval: cfg.Interval, Level: message.NewestLevel()}
+	g := message.Genesis{Name: "emu", Interval: cfg.Interval, Level: message.FoundingLevel}
 	for i, p := range cfg.Powers {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: d.ring.Signer(i).Public(), Power: p})
 	}

@@ -279,7 +279,7 @@ func keyOf(kind string, i int) *crypto.PrivateKey {
 }
 
 func (c *Config) genesis() message.Genesis {
-	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block, Level: message.NewestLevel()}
+	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block, Level: message.FoundingLevel}
 	for i := range c.Replicas {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: keyOf("replica", i).Public(), Power: 1})
 	}

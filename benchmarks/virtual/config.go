@@ -214,7 +214,7 @@ func (c *Config) syncTime(bytes int) time.Duration {
 }
 
 func (c *Config) genesis(member func(i int) message.PublicKey) message.Genesis {
-	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block, Level: message.NewestLevel()}
+	g := message.Genesis{Name: "benchmark", Interval: message.Seq(c.Interval), Unsigned: !c.Signed, BlockBytes: c.Block, Level: message.FoundingLevel}
 	for i := range c.Replicas {
 		g.Members = append(g.Members, message.Member{ID: message.ReplicaID(i), Key: member(i), Power: 1})
 	}

@@ -76,6 +76,9 @@ with step 2. Never keep the origin with --join, because the replicas could contr
 	cmd.Flags().Lookup("out").Usage = "directory to create for a whole new cluster; it must not exist"
 	interval := cmd.Flags().Lookup("interval")
 	interval.Usage, interval.DefValue = "blocks between checkpoints; default: as in the old cluster", "0"
+	level := cmd.Flags().Lookup("level")
+	level.Usage = "feature level of the first block; default: as in the old cluster, but at least 3"
+	level.DefValue = "0"
 	_ = cmd.MarkFlagRequired("genesis")
 	cmd.MarkFlagsOneRequired("out", "config")
 	cmd.MarkFlagsMutuallyExclusive("out", "config")
@@ -111,6 +114,9 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	}
 	if !cmd.Flags().Changed("interval") {
 		f.net.interval = uint64(old.Interval)
+	}
+	if !cmd.Flags().Changed("level") { // level 4 would tell a program that the state has begun in edition 3
+		f.net.level = uint64(max(old.Level, message.NewestLevel()))
 	}
 	g, err := f.write(r)
 	status.Clear()

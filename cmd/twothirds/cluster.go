@@ -73,7 +73,7 @@ func (c *testCluster) configure() error {
 	}
 	c.conf = testnetConfig{
 		replicas: c.replicas, out: filepath.Join(c.dir, "net"), host: "127.0.0.1",
-		port: base, adminPort: base + most, redisPort: base + 2*most, interval: c.interval, level: uint64(message.NewestLevel()),
+		port: base, adminPort: base + most, redisPort: base + 2*most, interval: c.interval, level: message.FoundingLevel,
 		timeout: cmp.Or(c.timeout, 1500*time.Millisecond), redisTimeout: 30 * time.Second,
 	}
 	c.redis = fmt.Sprintf("127.0.0.1:%d", c.conf.redisPort)

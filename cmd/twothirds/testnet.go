@@ -91,8 +91,8 @@ func (c *testnetConfig) declare(cmd *cobra.Command) {
 	cli.Number(cmd, &c.adminPort, "admin-port", 7700, 1, portMax, "admin port of the first replica on a host; further ones use the following ports")
 	cli.Number(cmd, &c.redisPort, "redis-port", 7379, 1, portMax, "port of the gateway")
 	cli.Number(cmd, &c.interval, "interval", 128, 1, message.IntervalMax, "blocks between checkpoints")
-	newest := uint64(message.NewestLevel())
-	cli.Number(cmd, &c.level, "level", newest, 0, newest, "feature level of the first block; a cluster that begins below level 3 rises to it by itself")
+	cli.Number(cmd, &c.level, "level", message.FoundingLevel, 0, message.FoundingLevel,
+		"feature level of the first block; below 4, package state begins in edition 0, and release 0.9 can take part")
 	cmd.MarkFlagsMutuallyExclusive("host", "hosts")
 }
 

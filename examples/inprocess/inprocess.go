@@ -38,7 +38,7 @@ func Start(name string, begin func(g message.Genesis, replica int) (pbft.Applica
 func StartWithScratch(name string, begin, scratch func(g message.Genesis, replica int) (pbft.Application, error)) (*Cluster, error) {
 	const n = 4
 	var keys [n]*crypto.PrivateKey
-	c := &Cluster{genesis: message.Genesis{Name: name, Interval: 128, Level: message.BudgetLevel}, members: map[transport.Peer]string{}, net: links.NewNetwork()}
+	c := &Cluster{genesis: message.Genesis{Name: name, Interval: 128, Level: message.FoundingLevel}, members: map[transport.Peer]string{}, net: links.NewNetwork()}
 	for i := range keys {
 		k, err := crypto.Generate(rand.Reader)
 		if err != nil {

@@ -134,7 +134,7 @@ type Genesis struct {
 	ReplyBytes    int
 	Members       []Member
 	// Level is the feature level of the first block. It is part of the cluster id, so it stays as it is when the
-	// cluster moves up. Give a new cluster level 3. One that begins lower rises to it by itself within seconds (spec F1).
+	// cluster moves up. Give a new cluster [FoundingLevel]. One that begins below level 3 rises to 3 within seconds (spec F1).
 	Level uint32
 	// Origin is nil unless the cluster was founded on a backup of another one (spec K5).
 	Origin *Origin `json:",omitempty"`
@@ -161,8 +161,8 @@ func (g *Genesis) checkLimits() error {
 	switch l := g.Limits(); {
 	case g.Interval > IntervalMax:
 		return fmt.Errorf("interval above %d", IntervalMax)
-	case g.Level > NewestLevel():
-		return fmt.Errorf("level %d is above the newest that this program supports, %d: upgrade the program", g.Level, NewestLevel())
+	case g.Level > FoundingLevel:
+		return fmt.Errorf("level %d is above the newest that this program supports, %d: upgrade the program", g.Level, FoundingLevel)
 	case g.OpBytes < 0 || g.BlockBytes < 0 || g.Sessions < 0 || g.ReplyBytes < 0:
 		return errors.New("OpBytes, BlockBytes, Sessions and ReplyBytes must not be negative")
 	case l.PayloadBytes > 2<<20:

@@ -5,8 +5,12 @@ import (
 	"slices"
 )
 
-// NewestLevel returns 3, the highest feature level that this engine supports (spec F1). Programs put it into their
-// genesis, where it is part of the cluster id, so no later release will change it.
+// FoundingLevel is the feature level for the genesis of a new cluster. It has the rules of level 3, and package state
+// begins in edition 3. Only a genesis can name it, and no cluster rises to it (spec F1). Its value never changes.
+const FoundingLevel = 4
+
+// NewestLevel returns 3, the highest feature level to which a cluster rises (spec F1). Programs have put it into their
+// genesis, where it is part of the cluster id, so no later release will change it. New clusters use [FoundingLevel].
 func NewestLevel() uint32 { return BudgetLevel }
 
 // StatementKind says what a member states.

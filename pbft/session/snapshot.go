@@ -81,8 +81,8 @@ func (t *Table) readLevel(r *reader) error {
 	switch {
 	case t.level == 0:
 		return fmt.Errorf("%w: level", ErrSnapshot)
-	case t.level > message.NewestLevel():
-		return fmt.Errorf("%w: it is of feature level %d; upgrade this program, which supports up to %d", ErrOtherConfig, t.level, message.NewestLevel())
+	case t.level > message.FoundingLevel:
+		return fmt.Errorf("%w: it is of feature level %d; upgrade this program, which supports up to %d", ErrOtherConfig, t.level, message.FoundingLevel)
 	case c == nil:
 		return ErrOtherConfig
 	}

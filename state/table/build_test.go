@@ -115,7 +115,7 @@ func (h *hotel) indexed() (ids []int) {
 }
 
 func (h *hotel) trial() error {
-	_, why := h.inner().TryVersions("")
+	_, why := h.inner().TryVersions("", 0)
 	return why
 }
 

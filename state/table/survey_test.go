@@ -42,7 +42,7 @@ func TestTrialWarnsOfUnfitRecords(t *testing.T) {
 		h.start("a", "b", "c", longMail, "panic", longMail, "d")
 		digest := h.Digest()
 
-		newest, why := h.inner().TryVersions("")
+		newest, why := h.inner().TryVersions("", 0)
 
 		require.NoError(t, why, name)
 		require.EqualValues(t, 1, newest, "a user must not be able to withhold a version")

@@ -15,7 +15,7 @@ func TestListWithoutEditionIsLoudAndRepairable(t *testing.T) {
 	h.rules.NewestVersion = 2
 	h.start("a")
 
-	newest, why := h.inner().TryVersions("")
+	newest, why := h.inner().TryVersions("", 0)
 	require.ErrorContains(t, why, "version 1 is not offered, because nothing builds the index guests.mail")
 	require.Zero(t, newest)
 	require.Empty(t, h.inner().IndexProblem())

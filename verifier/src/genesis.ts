@@ -89,6 +89,6 @@ export function readGenesis(toml: string): Genesis {
   const members = founding(g.member);
   const rootBlock = g.origin ? (g.origin.block / g.interval + 1n) * g.interval : 0n;
   const levelOf = (id: Uint8Array) =>
-    [0n, 1n, 2n, 3n].find((level) => equalBytes(id, clusterId({ ...g, level }, members)));
+    [0n, 1n, 2n, 3n, 4n].find((level) => equalBytes(id, clusterId({ ...g, level }, members)));
   return { id: clusterId(g, members), name: g.name, unsigned: g.unsigned, members, rootBlock, levelOf };
 }

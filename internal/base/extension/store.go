@@ -31,12 +31,16 @@ type Store interface {
 	Running() Call
 	// TryVersions runs the migrations to the versions that have not begun, and discards their writes. It returns the
 	// newest version that the replica may offer, and why the state cannot reach the newest of the rules (spec X17).
-	// Rules whose past migrations contradict the state get an error even if they have no further version.
-	TryVersions(initialData string) (newest uint32, why error)
+	// Rules whose past migrations contradict the state get an error even if they have no further version. level is the
+	// feature level of the next block.
+	TryVersions(initialData string, level uint32) (newest uint32, why error)
 	// TrialWarnings describes the risks that the last TryVersions has found, and that withhold no version.
 	TrialWarnings() []string
 	// Edition returns the edition that the state has adopted.
 	Edition() int
+	// RunsEdition0 reports whether the last block that the store has executed had edition 0. Any goroutine may call it, and
+	// it does not wait.
+	RunsEdition0() bool
 	// TrialOutdated reports whether the store has learned more about its rules since TryVersions.
 	TrialOutdated() bool
 	// IndexProblem describes the indexes that do not become ready by themselves, or returns "".

@@ -13,7 +13,7 @@ import (
 )
 
 // IDs has the cluster ids that a genesis would have at each level. The one of its own level is zero.
-type IDs [message.BudgetLevel + 1]message.Digest
+type IDs [message.FoundingLevel + 1]message.Digest
 
 // Others returns the ids of a genesis at the other levels.
 func Others(g message.Genesis) (ids IDs) {

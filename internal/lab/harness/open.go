@@ -132,7 +132,7 @@ func (c *Cluster) build(ctx context.Context) error {
 
 // write writes the files of all replicas on this machine.
 func (c *Cluster) write(context.Context) error {
-	t := setup.Testnet{Dir: c.space.dir, Spares: c.cfg.Spares, Separate: true, Interval: 128, Level: message.NewestLevel(), InitialData: c.cfg.InitialData}
+	t := setup.Testnet{Dir: c.space.dir, Spares: c.cfg.Spares, Separate: true, Interval: 128, Level: message.FoundingLevel, InitialData: c.cfg.InitialData}
 	for _, h := range c.hosts {
 		t.Listen = append(t.Listen, configfile.Address(h.Public))
 		t.Bind = append(t.Bind, configfile.Address(h.Listen))

@@ -28,6 +28,10 @@ type ChargeFilter func(position, written, result int) (int, int)
 // FilterCharges passes each charge in a *pbft.Block through a filter. Package pbft sets it, for package adversary.
 var FilterCharges func(block any, filter ChargeFilter)
 
+// Postpone postpones the current operation of a *pbft.Budget, and reports whether that is possible. Package pbft sets it,
+// for package state.
+var Postpone func(budget any) bool
+
 // ReplyCache is the part of session.Table that a Budget reads.
 type ReplyCache interface {
 	ReplyRoom() int
@@ -119,6 +123,9 @@ func (b *Budget) Charge(written, result int) bool {
 }
 
 func bounded(n int) int64 { return int64(min(max(n, 0), chargeMax)) }
+
+// Refuse postpones the operation, whatever it has been charged.
+func (b *Budget) Refuse() { b.op.refused = true }
 
 // Exempt lets the operation go on although Charge has refused it.
 func (b *Budget) Exempt() { b.op.refused = false }

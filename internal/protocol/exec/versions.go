@@ -35,7 +35,7 @@ func (x *Executor) TryVersions() (problem string, err error) {
 	err = x.call(func() {
 		x.offered = x.program.Newest
 		store := x.cfg.App.FollowStore()
-		if newest, why := store.TryVersions(x.cfg.InitialData); why != nil && (x.program.Newest > 0 || x.point.Seq > 0) {
+		if newest, why := store.TryVersions(x.cfg.InitialData, x.table.Level()); why != nil && (x.program.Newest > 0 || x.point.Seq > 0) {
 			x.offered = min(x.offered, newest)
 			problem = fmt.Sprintf("%.1000s", why)
 		}

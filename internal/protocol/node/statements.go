@@ -26,7 +26,7 @@ func (n *Node) Level() Level { return n.level }
 // driver that reports the level also calls it now and then, because statements lapse.
 func (n *Node) UpdateLevel(now clock.Instant) {
 	current := n.core.Sessions().Level()
-	n.level = Level{Current: current, Supported: message.NewestLevel(), Waits: n.statements.Waits(now, current)}
+	n.level = Level{Current: current, Supported: max(current, message.NewestLevel()), Waits: n.statements.Waits(now, current)}
 }
 
 // resetStatements begins this member's statements anew.

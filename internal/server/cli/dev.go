@@ -52,7 +52,7 @@ func (o *nodeFlags) writeDevelopmentCluster(dir, listen, admin string) error {
 	o.founded = true
 	cluster := setup.Testnet{
 		Dir: dir, Listen: []configfile.Address{configfile.Address(listen)}, Admin: []configfile.Address{configfile.Address(admin)},
-		Interval: 128, Level: message.NewestLevel(), InitialData: o.initialData,
+		Interval: 128, Level: message.FoundingLevel, InitialData: o.initialData,
 	}
 	if err := cluster.Write(); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
@@ -63,8 +63,8 @@ func (o *nodeFlags) writeDevelopmentCluster(dir, listen, admin string) error {
 var errInitialData = errors.New("if the rules need initial data, pass it with --initial-data FILE")
 
 // checkDevelopment tries the first migration of a new cluster, which would otherwise fail only with the first operation.
-func (o *nodeFlags) checkDevelopment(cfg pbft.Config, initialData string) error {
-	if warning := editionWarning(cfg.Application, initialData); warning != "" {
+func (o *nodeFlags) checkDevelopment(cfg pbft.Config, g *message.Genesis) error {
+	if warning := editionWarning(cfg.Application, g); warning != "" {
 		cfg.Logger.Warn("the application should adopt an edition", "why", warning)
 	}
 	store, ok := setup.StoreOf(cfg.Application)
@@ -72,7 +72,7 @@ func (o *nodeFlags) checkDevelopment(cfg pbft.Config, initialData string) error 
 		return nil
 	}
 	o.founded = false
-	if err := store.TryInitialData(initialData); err != nil {
+	if err := store.TryInitialData(g.InitialData, g.Level); err != nil {
 		return fmt.Errorf("%w; %w", err, errInitialData)
 	}
 	return nil

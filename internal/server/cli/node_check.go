@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // ImportsState says that the program imports package state, which sets it in an init function.
@@ -114,22 +115,22 @@ func (f *Facts) addTrial(c *setup.Cluster, app pbft.Application) error {
 	store, ok := setup.StoreOf(app)
 	if !ok {
 		remark = ", not tried, because the application is not on package state or does not open in a temporary directory"
-	} else if err := store.TryInitialData(data); err != nil {
+	} else if err := store.TryInitialData(data, c.Genesis.Level); err != nil {
 		return Usage(&configfile.Error{File: c.GenesisFile, What: fmt.Sprintf("block 1 would stop every replica: %v; correct initial_data or the application", err)})
 	}
 	if data != "" {
 		f.Add("initial data", "%d bytes%s", len(data), remark)
 	}
-	if warning := editionWarning(app, data); warning != "" {
+	if warning := editionWarning(app, &c.Genesis); warning != "" {
 		f.Add("warning", "%s", warning)
 	}
 	return nil
 }
 
-// editionWarning returns a warning for an application on package state that adopts no edition, or "".
-func editionWarning(app pbft.Application, initialData string) string {
-	if store, ok := setup.StoreOf(app); ok {
-		return store.EditionWarning(initialData)
+// editionWarning returns a warning for an application on package state that has edition 0 in this cluster, or "".
+func editionWarning(app pbft.Application, g *message.Genesis) string {
+	if store, ok := setup.StoreOf(app); ok && g.Level < message.FoundingLevel {
+		return store.EditionWarning(g.InitialData)
 	}
 	return ""
 }

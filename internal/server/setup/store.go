@@ -14,8 +14,9 @@ type Store interface {
 	// Metrics returns state.Config.Metrics, which may be nil.
 	Metrics() prometheus.Collector
 	// TryInitialData returns the error of the migration in block 1, and leaves the state unchanged.
-	TryInitialData(data string) error
-	// EditionWarning returns a warning if the rules still have edition 0 in their newest version, or else "".
+	TryInitialData(data string, level uint32) error
+	// EditionWarning returns a warning if the rules still have edition 0 in their newest version, or else "". It applies to
+	// a genesis below message.FoundingLevel.
 	EditionWarning(initialData string) string
 }
 

@@ -35,6 +35,10 @@ func Advise(err error, r Replica) error {
 			"(docs/own-storage.md#embed-the-store)", err)
 		r.Durable = true
 	}
+	if r.Edition0 && slices.Contains([]Kind{diverged, Rewritten, Postponed, OtherBackup}, s.Kind) {
+		err = fmt.Errorf("%w. The rules have run in edition 0. If an earlier release called AdoptEdition or RequireFreshNow, "+
+			"that is the cause, so restore those calls (docs/editions.md#keep-deployed-calls)", err)
+	}
 	step, section := choose(s, r)
 	return fmt.Errorf("%w. %s. See %s", err, step, section)
 }

@@ -14,6 +14,7 @@ type Replica struct {
 	Dir        string   // the directory of package state, or "" for other storage
 	Rebuilding bool     // the failed start has written only to a new database, which is discarded
 	HidesStore bool     // the application has used a state.Store that the replica cannot reach
+	Edition0   bool     // its state.Store has executed the last block in edition 0
 	Program    *Program // nil unless it calls twothirds.Main
 }
 

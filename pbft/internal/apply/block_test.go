@@ -258,7 +258,7 @@ type migrating struct {
 	tried bool
 }
 
-func (m *migrating) TryVersions(string) (uint32, error) {
+func (m *migrating) TryVersions(string, uint32) (uint32, error) {
 	if m.tried {
 		panic("boom")
 	}

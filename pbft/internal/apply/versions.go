@@ -65,6 +65,12 @@ func (x *Executor) inspectStore() error {
 	return x.call(func() { x.migration.edition = store.Edition() })
 }
 
+// RunsEdition0 reports whether the application's store has executed its last block in edition 0. Any goroutine may call it.
+func (x *Executor) RunsEdition0() bool {
+	store := x.App.Store()
+	return store != nil && store.RunsEdition0()
+}
+
 // retryDue reports whether a failed trial should be repeated, because the state may allow the migration by now.
 func (x *Executor) retryDue() bool {
 	return x.Offer().Newest < x.Program().Newest && !x.Clock.Now().Before(x.migration.retryAt)

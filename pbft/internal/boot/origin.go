@@ -22,6 +22,7 @@ type Origin struct {
 	snapshot   message.Seq      // the block of the start if no quorum had confirmed its state, else 0
 	replica    remedy.Replica   // where the application keeps its state
 	hidesStore func() bool      // see apply.Executor.HidesStore
+	edition0   func() bool      // see apply.Executor.RunsEdition0
 	outdated   bool             // that snapshot is of an earlier recovery generation
 	replayed   bool             // it has begun that generation from the cluster's first block instead
 	resumed    message.Seq      // the block after which a durable application resumed from its own storage, else 0
@@ -86,6 +87,7 @@ func (o *Origin) Advise(err error) error {
 	}
 	replica := o.replica
 	replica.HidesStore = o.hidesStore()
+	replica.Edition0 = o.edition0()
 	return remedy.Advise(err, replica)
 }
 

@@ -33,7 +33,16 @@ type held struct {
 type heldFrame struct {
 	message.Verified
 
-	size int
+	size   int
+	client message.PublicKey
+	since  clock.Instant
+}
+
+// paced reports whether a frame waits because the store would only postpone it again. Without clocks, its client would
+// otherwise have blocks ordered in a loop. The wait is limited, so that the client can give up the operation.
+func (e *Engine) paced(f *heldFrame) bool {
+	a := e.Exec.Agenda()
+	return a != nil && a.Waiting[f.client] && e.Clock.Now().Sub(f.since) < readings.Patience
 }
 
 // TakeDemand reports whether requests of clients have arrived or waited since its last call, and whether a hold needs a
@@ -53,7 +62,12 @@ func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) boo
 	executes := func(q message.Request) bool {
 		return q.Type == message.RequestOperation || q.Type == message.RequestBundle
 	}
-	if !slices.ContainsFunc(m.List, executes) || !e.mustHold() {
+	first := slices.IndexFunc(m.List, executes)
+	if first < 0 {
+		return false
+	}
+	f := heldFrame{Verified: v, size: size, client: m.List[first].Client, since: e.Clock.Now()}
+	if !e.mustHold() && !e.paced(&f) {
 		return false
 	}
 	e.Measures.HeldRequests.Add(int64(len(m.List)))
@@ -67,7 +81,8 @@ func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) boo
 		e.Exec.ReadingWanted.Wake()
 		go e.releaseHeld()
 	}
-	h.frames, h.bytes = append(h.frames, heldFrame{v, size}), h.bytes+size
+	h.frames = append(h.frames, f)
+	h.bytes += size
 	return true
 }
 
@@ -113,21 +128,41 @@ func (h *held) awaitsAgenda(now clock.Instant) bool {
 	return now.Sub(h.unknown) < readings.Patience
 }
 
-// releaseHeld gives the held requests to the loop once the hold has ended. They count against the bound until then.
+// releaseHeld gives the held requests to the loop once their wait has ended. They count against the bound until then.
 func (e *Engine) releaseHeld() {
-	for e.Err() == nil && e.mustHold() {
-		sleep.For(heldEvery, e.Done(), e.Exec.TimeAdvanced)
+	h := &e.held
+	for more := true; more; {
+		for e.Err() == nil && e.mustHold() {
+			sleep.For(heldEvery, e.Done(), e.Exec.TimeAdvanced)
+		}
+		var frames []heldFrame
+		frames, more = e.takeHeld()
+		for i, f := range frames {
+			e.deliverFrame(f.Verified, f.size)
+			frames[i] = heldFrame{}
+			h.mu.Lock()
+			h.bytes -= f.size
+			h.mu.Unlock()
+		}
+		if more {
+			sleep.For(heldEvery, e.Done(), e.Exec.TimeAdvanced)
+		}
 	}
+}
+
+// takeHeld removes the held frames that are not paced, and reports whether others remain.
+func (e *Engine) takeHeld() (frames []heldFrame, more bool) {
 	h := &e.held
 	h.mu.Lock()
-	frames := h.frames
-	h.frames = nil
-	h.mu.Unlock()
-	for i, f := range frames {
-		e.deliverFrame(f.Verified, f.size)
-		frames[i] = heldFrame{}
-		h.mu.Lock()
-		h.bytes -= f.size
-		h.mu.Unlock()
+	defer h.mu.Unlock()
+	var paced []heldFrame
+	for _, f := range h.frames {
+		if e.Err() == nil && e.paced(&f) {
+			paced = append(paced, f)
+		} else {
+			frames = append(frames, f)
+		}
 	}
+	h.frames = paced
+	return frames, paced != nil
 }

@@ -27,6 +27,9 @@ func (Store) TrialWarnings() []string { return nil }
 // Edition implements extension.Store.
 func (Store) Edition() int { return 0 }
 
+// RunsEdition0 implements extension.Store.
+func (Store) RunsEdition0() bool { return false }
+
 // TrialOutdated implements extension.Store.
 func (Store) TrialOutdated() bool { return false }
 

@@ -15,7 +15,7 @@ func Write(dir string, n int) error {
 		return err
 	}
 	defer ports.Close()
-	cluster := setup.Testnet{Dir: dir, Interval: 16, Level: message.NewestLevel()}
+	cluster := setup.Testnet{Dir: dir, Interval: 16, Level: message.FoundingLevel}
 	for _, l := range ports {
 		cluster.Listen = append(cluster.Listen, configfile.Address(l.Addr().String()))
 	}
