@@ -12,12 +12,7 @@
 //		return count, nil
 //	}
 //
-//	func migrate(tx *state.Tx) error {
-//		tx.AdoptEdition(2)
-//		return nil
-//	}
-//
-//	func main() { twothirds.Main(state.Opener(state.Config{Apply: apply, Migrate: migrate})) }
+//	func main() { twothirds.Main(state.Opener(state.Config{Apply: apply})) }
 //
 // This module is not on a public module proxy. In a clone, `make new DIR=../myapp` creates a module with such a program,
 // and docs/tutorial.md shows how to add the library and its command to an existing one. Then

@@ -48,7 +48,7 @@ func (r *room) take(end string) string {
 // This example grants leases that expire by themselves and last at most ten minutes. It applies the readings of two of
 // four members by hand. In a cluster, Time.Start submits them.
 func Example_lease() {
-	genesis := message.Genesis{Interval: 128}
+	genesis := message.Genesis{Interval: 128, Level: message.FoundingLevel}
 	for i := range 4 {
 		genesis.Members = append(genesis.Members, message.Member{ID: message.ReplicaID(i), Key: message.PublicKey{byte(i)}, Power: 1})
 	}

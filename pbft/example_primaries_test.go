@@ -50,7 +50,7 @@ func ExampleReplica_Primaries() {
 
 // startCluster starts four replicas as in the example of the package.
 func startCluster() []*pbft.Replica {
-	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.BudgetLevel}
+	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.FoundingLevel}
 	keys, addresses := make([]*crypto.PrivateKey, 4), map[transport.Peer]string{}
 	for i := range keys {
 		key, err := crypto.Generate(rand.Reader)

@@ -32,7 +32,7 @@ func (t *tickets) Digest() pbft.Digest { return sha256.Sum256(fmt.Append(nil, t.
 // This example runs four replicas in one process, with logs and links in memory. It submits an operation at one replica
 // and follows the results at another. To start a replica from configuration files, use twothirds.Run.
 func Example() {
-	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.BudgetLevel}
+	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.FoundingLevel}
 	keys, addresses := make([]*crypto.PrivateKey, 4), map[transport.Peer]string{}
 	for i := range keys {
 		key, err := crypto.Generate(rand.Reader)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/result"
 )
@@ -15,10 +16,6 @@ import (
 // twothirds.Main(state.Opener(rules)). This example executes a block itself, as a unit test can.
 func Example() {
 	rules := state.Config{
-		Migrate: func(tx *state.Tx) error {
-			tx.AdoptEdition(2)
-			return nil
-		},
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 			for seat := range strings.SplitSeq(string(op.Data), ",") {
 				if tx.Get(seat) != nil {
@@ -42,7 +39,7 @@ func Example() {
 	defer store.Close()
 
 	ops := []pbft.Op{{Data: []byte("1A")}, {Data: []byte("1B,1A")}, {Data: []byte("1B")}}
-	for _, r := range store.Execute(&pbft.Block{Seq: 1, Ops: ops}) {
+	for _, r := range store.Execute(&pbft.Block{Seq: 1, Level: message.FoundingLevel, Ops: ops}) {
 		value, err := result.Decode(r, nil)
 		fmt.Printf("%q %v\n", value, err)
 	}

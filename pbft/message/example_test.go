@@ -11,7 +11,7 @@ import (
 
 // This example describes a cluster of four replicas in code. To read a genesis.toml, use twothirds.ReadGenesis.
 func Example() {
-	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.BudgetLevel}
+	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.FoundingLevel}
 	for id := range message.ReplicaID(4) {
 		key, err := crypto.Generate(rand.Reader)
 		if err != nil {

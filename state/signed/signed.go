@@ -12,8 +12,8 @@
 // # Limits
 //
 // The state keeps up to 35 KB for a user, which 270 operations fill. One forgery in each batch of 64 envelopes nearly
-// doubles the cost of verifying all of them. A query expires by the agreed time, which queries do not advance, so call
-// Tx.RequireFreshNow. A lagging replica judges the expiry by its own state.
+// doubles the cost of verifying all of them. A query expires by the agreed time, which operations advance and queries do
+// not. A lagging replica judges the expiry by its own state. docs/editions.md says what differs before edition 3.
 package signed
 
 import (
@@ -41,9 +41,8 @@ const (
 // because those that have overtaken a delayed one count against it even after they have finished.
 const Window = 64
 
-// Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. Config.Apply must
-// refuse it and keep no write, which statetest.Check verifies. Config.AdmitClient must let it pass.
-// Clients report a withdrawal that the rules have accepted, but cannot see writes that the rules keep before refusing it.
+// Withdrawal is the payload with which a client uses up the nonce of an envelope that it withdraws. The store refuses it,
+// and Config.AdmitClient must let it pass. Before edition 3, Config.Apply gets it, and must refuse it without keeping a write.
 const Withdrawal = "twothirds-withdrawal"
 
 const (

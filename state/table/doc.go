@@ -20,11 +20,11 @@
 // pointers, arrays, slices, structs, and maps with keys that are strings or integers. All fields must be exported. They
 // are stored under the names in their json or cbor tags, or else under their own.
 //
-// In edition 1 (see state.Tx.AdoptEdition), a record comes back equal to what was put, and equal records have the same
-// bytes. Equal means what it does for reflect.DeepEqual, except that a big.Int counts by its value, and a time by its
+// A record comes back equal to what was put, and equal records have the same bytes.
+// Equal means what it does for reflect.DeepEqual, except that a big.Int counts by its value, and a time by its
 // instant. Times come back in UTC. Put refuses a time outside the years 0 to 9999 in UTC, and a pointer to a nil pointer,
 // slice or map. The tag options omitzero and omitempty both leave out a field that equals its zero value. Other options have
-// no effect, and neither have methods such as IsZero and MarshalCBOR. Spec X21 describes edition 0.
+// no effect, and neither have methods such as IsZero and MarshalCBOR. Spec X21 describes how edition 0 differs.
 //
 // The stored bytes are part of the rules. To add a field in a new version, give it the tag option omitzero, and leave it
 // zero in earlier versions. Never rename or remove a field, change its type, or change what a key function returns.

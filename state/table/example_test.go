@@ -27,10 +27,6 @@ func Example() {
 	byAuthor := table.NewIndex(books, "author", func(b book) string { return b.Author })
 
 	_ = state.Config{
-		Migrate: func(tx *state.Tx) error {
-			tx.AdoptEdition(2)
-			return nil
-		},
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 			author, title, _ := strings.Cut(string(op.Data), ": ")
 			return nil, books.Put(tx, book{ID: books.Next(tx), Author: author, Title: title})
