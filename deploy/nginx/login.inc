@@ -5,7 +5,7 @@
 # origin sends its session cookie by itself. Any other page or program passes the session's token, as in
 # gateways: [{ url, token }].
 #
-# Without a session, a read fails with "unauthorized", or with "unproved" under proveReads. An operation is "unknown", because
+# Without a session, a read fails with "unauthorized", or with "unproved" if the client has the genesis. An operation is "unknown", because
 # the refusal has no proof, so resolve its envelope after the next login.
 #
 # - Let only the gateways and your own programs reach the replicas. Send health checks and scrapes to the gateway itself.

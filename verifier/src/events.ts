@@ -3,7 +3,7 @@ import type { Gateways } from "./gateways.js";
 import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, parseObject, request } from "./http.js";
 import { pause, until, within } from "./wait.js";
 
-/** An event of the application. It is proved only if the client has the option proveReads. */
+/** An event of the application. It is proved if the client has a genesis, unless proveReads is false. */
 export interface ClusterEvent {
   /** Store it together with the event's effects, and resume with it as `after`. */
   readonly cursor: string;

@@ -194,7 +194,7 @@ test("a visitor without a signer reads anonymously, and gets the text of a prove
     const challenge = Buffer.from(parameter(request, "challenge"), "hex");
     return { proof: prove({ challenge, query: Buffer.from(body), answer: coded(1, "no account") }) };
   });
-  const client = new Client({ gateways: [gateway], deployment: "test", genesis, proveReads: true });
+  const client = new Client({ gateways: [gateway], deployment: "test", genesis });
   assert.equal(client.user.length, 0);
   await assert.rejects(client.query("balance"), { refusal: "no account" });
   await assert.rejects(client.submit("pay"), /lacks the option signer/);

@@ -101,7 +101,7 @@ for (const { name, skew, reply, signed } of faults) {
       return { proof: prove({ challenge, query: Buffer.from(body), answer }, 3) };
     };
     const sign = t.mock.method(signer, "sign");
-    const client = connect(["http://localhost:1", "http://localhost:2"], { signer, genesis });
+    const client = connect(["http://localhost:1", "http://localhost:2"], { signer, genesis, proveReads: false });
     const began = sim.now;
     const ended = await sim.run(client.query("balance").then(() => sim.now));
     assert.ok(ended - began < 30_000, "a timeout has passed in virtual time");

@@ -30,7 +30,7 @@ test("only the application's reason for a query that needs no proof is taken for
   const none = { refusal: undefined };
 
   await assert.rejects(connect([failing], eager).query("a"), none);
-  await assert.rejects(connect([refusing], { ...eager, genesis, proveReads: true }).query("a"), none);
+  await assert.rejects(connect([refusing], { ...eager, genesis }).query("a"), none);
   await assert.rejects(request(refusing, "operations", {}), none);
 });
 

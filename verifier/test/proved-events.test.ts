@@ -28,7 +28,7 @@ function sends(text: (request: IncomingMessage) => string): Handler {
 }
 
 function events(gateways: ClientOptions["gateways"], after: string, options: Partial<ClientOptions> = {}) {
-  const client = connect(gateways, { genesis, proveReads: true, hedgeDelay: 20, timeout: 600_000, ...options });
+  const client = connect(gateways, { genesis, hedgeDelay: 20, timeout: 600_000, ...options });
   return client.events({ after, signal: AbortSignal.timeout(60_000) });
 }
 
@@ -192,7 +192,7 @@ for (const [name, last, timeout] of [
 test("a signal ends a quiet stream", async (t) => {
   const gateway = await mock(t, (_, response, request) => void response.write(position(request) + range(7, 8)));
   const stop = new AbortController();
-  const stream = connect([gateway], { genesis, proveReads: true }).events({ after: "7", signal: stop.signal });
+  const stream = connect([gateway], { genesis }).events({ after: "7", signal: stop.signal });
   await stream.next();
   const next = stream.next();
   stop.abort();

@@ -6,7 +6,7 @@ import { type Content, coded, genesis, parameter, prove, secondEpoch } from "./f
 import { connect, type Handler, mock, problem, take } from "./mock.js";
 
 function proving(gateways: ClientOptions["gateways"], hedgeDelay = 10) {
-  return connect(gateways, { genesis, proveReads: true, hedgeDelay, timeout: 600_000 });
+  return connect(gateways, { genesis, hedgeDelay, timeout: 600_000 });
 }
 
 /** With this hedgeDelay, a busy machine does not change the order of the gateways. */
@@ -119,6 +119,15 @@ test("a read that began before a change of members may be answered by the old ep
   });
   const client = proving([gateway]);
   assert.equal(await client.query("balance"), 40);
+});
+
+test("with a genesis, an answer without a proof is believed only if proveReads is false", async (t) => {
+  const inventing = await mock(t, (_, response) => {
+    response.writeHead(200, { "Content-Type": "application/json" }).end(JSON.stringify({ text: "999" }));
+  });
+
+  await assert.rejects(proving([inventing]).query("balance"), { problem: "unproved" });
+  assert.equal(await connect([inventing], { genesis, proveReads: false }).query("balance"), 999);
 });
 
 test("proveReads is never ignored", () => {

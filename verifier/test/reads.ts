@@ -13,7 +13,7 @@ const [gateway = "", upstream = "", banned = "", killPrimary = "", replace = ""]
 const count = Number(size);
 const genesis = readCluster(readFileSync(`${dir}/genesis.toml`, "utf8"));
 const means = { member: Number(member), key: createPrivateKey(readFileSync(`${dir}/stolen.pem`)), upstream, banned };
-const options = { genesis, proveReads: true, timeout: 120_000, signer: keySigner(randomBytes(32)) };
+const options = { genesis, timeout: 120_000, signer: keySigner(randomBytes(32)) };
 
 interface Value {
   id: number;

@@ -4,7 +4,7 @@ import { browserSigner, Client, keySigner, type Signer, signOperation } from "..
 
 export async function page(genesis: string): Promise<void> {
   const signer = await browserSigner("user");
-  const client = new Client({ gateways: ["/"], deployment: "shop", signer, genesis, proveReads: true });
+  const client = new Client({ gateways: ["/"], deployment: "shop", signer, genesis });
   const outcome = await client.submit({ amount: 5n }, { save: (envelope) => new Blob([envelope]) });
   document.title = outcome.status === "succeeded" ? (outcome.value ?? "") : outcome.reason;
   for await (const lot of client.records<{ title: string }>({})) document.body.append(lot.title);
