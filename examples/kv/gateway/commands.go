@@ -44,8 +44,6 @@ var answers = map[string]struct {
 	"hello":   {0, wordsMax, true, hello},
 	"auth":    {1, 2, true, auth},
 	"quit":    {0, wordsMax, true, quit},
-	"post":    {0, wordsMax, true, browser},
-	"host:":   {0, wordsMax, true, browser},
 }
 
 // add adds a command or its reply to a batch. It returns an error for an invalid command.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -19,6 +20,10 @@ func (p *parser) inline(words [][]byte) [][]byte {
 		p.state = short
 		return words
 	}
+	if requestLine.Match(line) { // a web page chooses the method, which could be a command, and the lines of the body
+		p.fail("HTTP is not supported; connect with a Redis client")
+		return words
+	}
 	for line = bytes.TrimLeft(line, blanks); len(line) > 0; line = bytes.TrimLeft(line, blanks) {
 		var word []byte
 		if word, line = splitWord(line); word == nil || len(words) == wordsMax {
@@ -30,6 +35,8 @@ func (p *parser) inline(words [][]byte) [][]byte {
 	p.rest = rest
 	return words
 }
+
+var requestLine = regexp.MustCompile(`^\S+ /\S* HTTP/1\.[01]\r$`)
 
 const blanks = " \t\r"
 

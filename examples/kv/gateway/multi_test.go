@@ -123,9 +123,9 @@ func TestVersions(t *testing.T) {
 func TestBrowser(t *testing.T) {
 	a := newAlone(t)
 	_, addr := serve(t, gateway.Config{Doer: a})
-	for _, method := range []string{"POST", "PUT"} {
+	for _, start := range []string{"POST /", "PUT /", "SET /a", "DEL /a?b=%20", "POST /" + strings.Repeat("a", 70_000)} {
 		u := dial(t, addr)
-		_, err := fmt.Fprintf(u.nc, "%s / HTTP/1.1\r\nHost: %s\r\n\r\nSET a 1\r\n", method, addr)
+		_, err := fmt.Fprintf(u.nc, "%s HTTP/1.1\r\nHost: %s\r\n\r\nSET a 1\r\n", start, addr)
 		require.NoError(t, err)
 		for u.read() != "EOF" {
 		}

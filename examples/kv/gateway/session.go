@@ -64,9 +64,3 @@ func quit(c *conn, _ [][]byte) []byte {
 	c.quit = true
 	return redcon.AppendOK(nil)
 }
-
-// browser closes the connection of a web browser: any page can make it send a request that contains commands.
-func browser(c *conn, _ [][]byte) []byte {
-	c.quit = true
-	return appendError(errors.New("HTTP is not supported; connect with a Redis client"))
-}
