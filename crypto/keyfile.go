@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/secretfile"
 )
 
 const (
@@ -68,8 +68,12 @@ func readPrivate(path string) ([]byte, error) {
 		return nil, fmt.Errorf("crypto: load key: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	if err := checkMode(f, path); err != nil {
-		return nil, err
+	info, err := f.Stat() // of the open file, which the path may no longer name
+	if err != nil {
+		return nil, fmt.Errorf("crypto: load key: %w", err)
+	}
+	if err := secretfile.CheckMode(f, info); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrKeyReadable, err)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, keyFileBytesMax+1))
 	if err != nil {
@@ -79,26 +83,4 @@ func readPrivate(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s: longer than %d bytes", ErrKeyFile, path, keyFileBytesMax)
 	}
 	return text, nil
-}
-
-// checkMode refuses a key file that users other than its owner can access. It accepts rights of the file's group if
-// this process cannot change the mode, since Kubernetes (fsGroup) and systemd (LoadCredential) provide keys to
-// unprivileged processes that way.
-func checkMode(f *os.File, path string) error {
-	info, err := f.Stat() // of the open file, which the path may no longer name
-	if err != nil {
-		return fmt.Errorf("crypto: load key: %w", err)
-	}
-	mode := info.Mode().Perm()
-	if mode&0o077 == 0 || runtime.GOOS == "windows" {
-		return nil
-	}
-	remedy := fmt.Sprintf("fix it with: chmod 600 %q", path)
-	if f.Chmod(info.Mode()) != nil { // sets the same mode, to learn whether this process may change it
-		if mode&0o007 == 0 {
-			return nil
-		}
-		remedy = "set mode 0440 where the file is created or mounted (defaultMode in Kubernetes)"
-	}
-	return fmt.Errorf("%w: %s has mode %04o; %s", ErrKeyReadable, path, mode, remedy)
 }

@@ -11,13 +11,15 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/base/alarm"
+	"github.com/twothirds-bft/twothirds/internal/base/secretfile"
 )
 
 // source is a set of files that are read together.
 type source struct {
-	role  string
-	files []string
-	parse func(texts [][]byte) (*contents, error)
+	role   string
+	files  []string
+	secret string // the file with a private key, or ""
+	parse  func(texts [][]byte) (*contents, error)
 
 	current  atomic.Pointer[contents]
 	failures atomic.Uint64
@@ -29,6 +31,11 @@ type source struct {
 // reload reads the files. If they are unusable, as between the replacement of one and the other, the previous contents
 // stay in use.
 func (s *source) reload() error {
+	if s.secret != "" {
+		if err := secretfile.Check(s.secret); err != nil {
+			return err
+		}
+	}
 	var texts [][]byte
 	for _, file := range s.files {
 		text, err := os.ReadFile(file)

@@ -17,9 +17,9 @@ type Server struct {
 	config  *tls.Config
 }
 
-// Load reads a server's certificate and key.
+// Load reads a server's certificate and key. It refuses a key to which other users have access.
 func Load(cert, key string) (*Server, error) {
-	own := &source{role: "server", files: []string{cert, key}, parse: parsePair}
+	own := &source{role: "server", files: []string{cert, key}, secret: key, parse: parsePair}
 	if err := own.reload(); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -207,5 +208,31 @@ func TestExpiredCertificateIsNotKept(t *testing.T) {
 		w.pass(time.Second)
 
 		require.Equal(t, "early", w.served())
+	})
+}
+
+func TestKeyMustBePrivate(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("modes are not checked")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		cert, key := issue(t, "old", 0, day)
+		w := watch(t, cert, key)
+		require.NoError(t, os.Chmod(w.path("cert"), 0o644))
+		require.NoError(t, os.Chmod(w.path("key"), 0o644))
+
+		_, err := Load(w.path("cert"), w.path("key"))
+		require.ErrorContains(t, err, "chmod 600")
+
+		cert, key = issue(t, "new", 0, day)
+		w.write("cert", cert)
+		w.write("key", key)
+		w.pass(time.Minute)
+		require.Equal(t, 1, w.logged("chmod 600"))
+		require.Equal(t, "old", w.served())
+
+		require.NoError(t, os.Chmod(w.path("key"), 0o600))
+		w.pass(time.Minute)
+		require.Equal(t, "new", w.served())
 	})
 }
