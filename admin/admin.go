@@ -12,6 +12,9 @@
 // The health checks follow etcd and Kubernetes: ?verbose lists each check, ?exclude=NAME skips one, and /readyz/NAME
 // runs only one. docs/status.md describes the checks and the keys of the status.
 //
+// The texts of problems and the reason for a stop may quote users' data. Only a caller on loopback gets them, unless its
+// request names another host or has a proxy's header such as X-Forwarded-For. Other callers get summaries.
+//
 // No route changes anything, and none authenticates its callers. Each route limits its rate by making requests wait, so
 // that a flood does not slow the replica. A probe answers up to 500 requests a second, and any other route 50. A request
 // that has waited for 5 s gets status 429. The server at the admin address keeps at most 64 connections, or fewer under
@@ -25,6 +28,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
 	"github.com/twothirds-bft/twothirds/metrics"
@@ -125,8 +129,12 @@ func (cfg *Config) status() http.Handler {
 				return
 			}
 		}
+		report := page.Report(req.Context(), r)
+		if !origin.Local(req) {
+			report = report.Public()
+		}
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(page.Report(req.Context(), r).Indented())
+		_, _ = w.Write(report.Indented())
 	})
 }
 

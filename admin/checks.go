@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
+	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -77,12 +80,20 @@ func (cfg *Config) checks() (live, ready []Check) {
 // check returns a check that picks one field of the replica's health, or calls without if there is no replica.
 func (cfg *Config) check(name string, without func() error, pick func(pbft.Health) error) Check {
 	return Check{name, func(context.Context) error {
-		if r := cfg.Replica(); r != nil {
-			return pick(r.Health())
+		r := cfg.Replica()
+		if r == nil {
+			return without()
 		}
-		return without()
+		err := pick(r.Health())
+		if err != nil && r.Err() != nil {
+			return stoppedError{err}
+		}
+		return err
 	}}
 }
+
+// stoppedError is a reason that may quote why the replica has stopped, and thus the application and its users' data.
+type stoppedError struct{ error }
 
 func index(checks []Check, name string) int {
 	return slices.IndexFunc(checks, func(c Check) bool { return c.Name == name })
@@ -106,7 +117,7 @@ func (p *probe) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 		checks = checks[i : i+1]
 	}
-	lines, passed := run(req.Context(), checks, strings.Split(strings.Join(query["exclude"], ","), ","))
+	lines, passed := run(req.Context(), checks, strings.Split(strings.Join(query["exclude"], ","), ","), origin.Local(req))
 	if !passed {
 		http.Error(w, lines+p.name+" check failed", http.StatusServiceUnavailable)
 		return
@@ -120,8 +131,8 @@ func (p *probe) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	_, _ = io.WriteString(w, text)
 }
 
-// run runs the checks that are not excluded, and returns a line about each.
-func run(ctx context.Context, checks []Check, excluded []string) (lines string, passed bool) {
+// run runs the checks that are not excluded, and returns a line about each. local says that the caller may read users' data.
+func run(ctx context.Context, checks []Check, excluded []string, local bool) (lines string, passed bool) {
 	var b strings.Builder
 	passed = true
 	for _, c := range checks {
@@ -129,6 +140,9 @@ func run(ctx context.Context, checks []Check, excluded []string) (lines string, 
 			fmt.Fprintf(&b, "[+]%s excluded: ok\n", c.Name)
 		} else if err := c.Run(ctx); err != nil {
 			why, _, _ := strings.Cut(err.Error(), "\n") // a stack trace may follow, which belongs in the log
+			if _, stopped := errors.AsType[stoppedError](err); stopped && !local {
+				why = "the replica has stopped; " + statuspage.Withheld
+			}
 			fmt.Fprintf(&b, "[-]%s failed: %s\n", c.Name, why)
 			passed = false
 		} else {

@@ -1,4 +1,4 @@
-// Package origin checks the origins of web pages that an operator lists.
+// Package origin keeps web pages away from HTTP ports, and checks the origins and hosts that an operator lists.
 package origin
 
 import (
