@@ -12,15 +12,25 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/state/result"
 )
 
 func main() {
 	genesis := flag.String("genesis", defaultGenesis(), "`file` that lists the cluster's members")
+	keyFile := flag.String("key", "", "`file` with a private key that the replicas admit; on loopback they admit any")
 	flag.Parse()
 	name := cmp.Or(flag.Arg(0), "visits")
 
-	c, err := twothirds.Dial(*genesis, client.Config{})
+	var cfg client.Config
+	if *keyFile != "" {
+		key, err := crypto.LoadKey(*keyFile)
+		if err != nil {
+			log.Fatal(err)
+		}
+		cfg.Key = key
+	}
+	c, err := twothirds.Dial(*genesis, cfg)
 	if err != nil {
 		log.Fatal(err)
 	}
