@@ -37,6 +37,9 @@ type Testnet struct {
 
 // Write creates dir, which must not exist, with a genesis.toml and the directories replica0, replica1 and so on. Each
 // of those has a node.toml and a key. Members get a new log. If Write fails, it leaves nothing behind.
+//
+// If an address is beyond loopback, the replicas admit only the clients in client_keys of their node.toml. Write lists one
+// new key there and in backup_keys, and saves it as operator.pem in dir.
 func (t Testnet) Write(dir string) error {
 	if t.Spares < 0 || t.Spares >= len(t.Addresses) || len(t.Admin) > 0 && len(t.Admin) != len(t.Addresses) {
 		return fmt.Errorf("%w: a testnet needs at least one address that is not a spare's, and an admin address for each replica or for none", pbft.ErrConfig)

@@ -134,7 +134,7 @@ func Run(ctx context.Context, file string, configure func() (pbft.Config, error)
 	}, running, setup.Fields)
 }
 
-// Reload reads client_keys, client_keys_dir, backup_keys, max_clients and avoid of a replica's node.toml again, and
+// Reload reads client_keys, client_keys_dir, allow_any_client, backup_keys, max_clients and avoid of a replica's node.toml again, and
 // disconnects the clients that are no longer allowed. The replica must be one of Start, or the newest that Run has
 // passed to running. If Reload fails, the settings stay as they were. The outcome is also logged.
 //

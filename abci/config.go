@@ -25,6 +25,9 @@ type Config struct {
 
 	// RPC is the HOST:PORT at which the replica serves CometBFT's JSON-RPC routes. The default is not to serve them.
 	RPC string
+	// RPCHosts lists the host names, without ports, that a proxy passes on. If RPC is on loopback, it refuses web pages, and
+	// all other names than these and those of loopback.
+	RPCHosts []string
 	// RPCConnections bounds the connections to RPC. The default is 900. Each connection takes up to two file descriptors.
 	// A program that calls Run must lower max_clients to leave room for them.
 	RPCConnections int

@@ -41,7 +41,7 @@ func Run(ctx context.Context, nodeFile string, cfg Config, running func(*Node)) 
 			return err
 		}
 		// The server stops after the node, which first gives each waiting transaction its outcome.
-		defer rpc.Serve(l, rpc.NewReplica(l.Addr().String(), x.current.Load), cfg.RPCConnections, x.adapter.Logger).Close()
+		defer rpc.Serve(l, rpc.NewReplica(l.Addr().String(), x.current.Load), cfg.RPCConnections, x.adapter.Logger, cfg.RPCHosts...).Close()
 	}
 	if x.adapter.App, err = connect(ctx, cfg, x.adapter.Logger); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -15,8 +16,9 @@ import (
 // before has them in an *UnknownOutcomeError. The Client keeps trying to connect, and works again when the cause is
 // gone.
 var (
-	// ErrKeyNotAllowed means that the client's key is not on the replicas' lists.
-	ErrKeyNotAllowed = errors.New("client: key not allowed; ask the operators to add it to client_keys or client_keys_dir in node.toml")
+	// ErrKeyNotAllowed means that the client's key is not on the replicas' lists. The client logs its public key.
+	ErrKeyNotAllowed = errors.New("client: key not allowed; connect with a key from a file, and ask the operators to add its public key " +
+		"('twothirds key FILE' prints it) to client_keys or client_keys_dir in node.toml")
 
 	// ErrConnectionLimit means that the replicas have as many client connections as they allow.
 	ErrConnectionLimit = errors.New("client: the replicas are at their connection limit (max_clients in node.toml); try again later")
@@ -136,7 +138,7 @@ func (c *Client) reviewRefusal() refusal {
 	}
 	r.mu.Unlock()
 	if news {
-		c.cfg.Logger.Warn("client: refused by replicas", "why", v.cause)
+		c.cfg.Logger.Warn("client: refused by replicas", "why", v.cause, "key", crypto.FormatPublic(c.cfg.Key.Public()))
 	}
 	return v
 }

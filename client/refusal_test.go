@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -71,6 +72,25 @@ func TestKeyNotAllowed(t *testing.T) {
 		require.NoError(t, err)
 		do(t, cl, "allowed again")
 		require.NoError(t, cl.Status().Refusal)
+	})
+}
+
+func TestRefusedClientLogsHowToBeAdmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := four(t)
+		for _, n := range c.nodes {
+			n.setClients(nobody, 0)
+		}
+		var log bytes.Buffer
+		var key crypto.PublicKey
+
+		cl := c.client(t, func(cfg *client.Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			key = cfg.Key.Public()
+		})
+		require.NoError(t, cl.Close())
+
+		require.Regexp(t, "client_keys.*key="+crypto.FormatPublic(key), log.String())
 	})
 }
 

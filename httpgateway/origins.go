@@ -4,16 +4,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-)
 
-// crossOrigin reports whether a web page of another origin has sent a request.
-func crossOrigin(r *http.Request) bool {
-	if r.TLS != nil && r.Header.Get("Sec-Fetch-Site") == "" && strings.HasPrefix(r.Header.Get("Origin"), "http://") {
-		return true // Without that header, the check below compares only the hosts.
-	}
-	// The check lets any GET pass, but another origin must not even hold a stream open.
-	return new(http.CrossOriginProtection).Check(&http.Request{Method: http.MethodPost, Host: r.Host, Header: r.Header}) != nil
-}
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
+)
 
 // admitOrigin reports whether a page of another, listed origin calls the API. If so, it lets that page read the
 // response (CORS). It runs before all other checks, so that the page can read their problems too.
@@ -22,12 +15,13 @@ func (x *exchange) admitOrigin() bool {
 	if !isAPI || len(x.g.cfg.AllowedOrigins) == 0 {
 		return false
 	}
-	h, origin := x.w.Header(), x.r.Header.Get("Origin")
+	h := x.w.Header()
+	page := x.r.Header.Get("Origin")
 	h.Add("Vary", "Origin")
-	if !slices.Contains(x.g.cfg.AllowedOrigins, origin) || !crossOrigin(x.r) {
+	if !slices.Contains(x.g.cfg.AllowedOrigins, page) || !origin.Cross(x.r) {
 		return false
 	}
-	h.Set("Access-Control-Allow-Origin", origin)
+	h.Set("Access-Control-Allow-Origin", page)
 	h.Set("Access-Control-Expose-Headers", "Idempotent-Replayed, Retry-After")
 	x.dropAmbientCredentials()
 	return true

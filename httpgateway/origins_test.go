@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 )
 
 const (
@@ -89,6 +91,14 @@ func TestPageWithoutTLSHasAnotherOrigin(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, gateway, nil)
 		r.Header.Set("Origin", "http://shop.example")
 
-		require.Equal(t, want, crossOrigin(r), gateway)
+		require.Equal(t, want, origin.Cross(r), gateway)
 	}
+}
+
+func TestProxyMayPassOnAListedHost(t *testing.T) {
+	simulate(t, Config{AllowedHosts: []string{"gateway.example"}}, func(t *testing.T, r *rig) {
+		r.send(operations, "a", "Host: gateway.example:443").gets("a")
+		r.send(operations, "a", "Host: other.example").fails(forbidden)
+		r.send(operations, "a", "Host: gateway.example", "Sec-Fetch-Site: cross-site").fails(forbidden)
+	})
 }

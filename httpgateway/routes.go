@@ -2,13 +2,12 @@ package httpgateway
 
 import (
 	_ "embed"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 )
 
 //go:embed openapi.json
@@ -53,7 +52,7 @@ func (x *exchange) route() *problem {
 		x.answerPreflight(route.method)
 		return nil
 	}
-	if !listed && crossOrigin(x.r) {
+	if !listed && origin.Cross(x.r) {
 		return forbidden.with("a web page of another origin cannot use this gateway; let the gateway serve the page, or list its origin with --allow-origin")
 	}
 	if p := x.allow(route.method); p != nil {
@@ -77,20 +76,26 @@ func (x *exchange) route() *problem {
 // authorize checks who calls. Probes and preflights are anonymous, because most load balancers and all browsers send
 // them without credentials.
 func (x *exchange) authorize(anonymous bool) *problem {
-	switch check := x.g.cfg.Authorize; {
-	case check == nil && !(isLoopback(x.r.Host) && isLoopback(x.r.RemoteAddr)): // after DNS rebinding, only Host is foreign
-		return forbidden.with("without authentication, the gateway serves only its own machine, at localhost or a loopback address")
-	case check != nil && !anonymous && !check(x.r):
-		x.w.Header().Add("WWW-Authenticate", `Bearer realm="twothirds"`)
-		x.w.Header().Add("WWW-Authenticate", `Basic realm="twothirds"`)
-		return unauthorized.with("send valid credentials in the Authorization header")
+	if x.g.cfg.Authorize == nil {
+		return x.requireOwnMachine()
 	}
-	return nil
+	if anonymous || x.g.cfg.Authorize(x.r) {
+		return nil
+	}
+	x.w.Header().Add("WWW-Authenticate", `Bearer realm="twothirds"`)
+	x.w.Header().Add("WWW-Authenticate", `Basic realm="twothirds"`)
+	return unauthorized.with("send valid credentials in the Authorization header")
 }
 
-// isLoopback reports whether a host, with or without a port, is on the loopback interface.
-func isLoopback(host string) bool {
-	return configfile.Address(net.JoinHostPort((&url.URL{Host: host}).Hostname(), "0")).Loopback()
+// requireOwnMachine takes the place of credentials.
+func (x *exchange) requireOwnMachine() *problem {
+	if !origin.Loopback(x.r.RemoteAddr) {
+		return forbidden.with("without authentication, the gateway serves only its own machine")
+	}
+	if err := origin.CheckHost(x.r, x.g.cfg.AllowedHosts); err != nil {
+		return forbidden.with("%v, and let the proxy authenticate its callers; or use --tokens instead", err)
+	}
+	return nil
 }
 
 func (x *exchange) allow(methods ...string) *problem {

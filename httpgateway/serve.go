@@ -15,6 +15,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 )
 
 const (
@@ -34,7 +36,7 @@ const (
 // ends or the gateway is closed, Serve answers the requests in flight and returns. It always closes l and the gateway.
 // Requests have no TLS field, so let secure verify any client certificates.
 func (g *Gateway) Serve(ctx context.Context, l net.Listener, secure *tls.Config) error {
-	if !isLoopback(l.Addr().String()) && (secure == nil || g.cfg.Authorize == nil) {
+	if !origin.Loopback(l.Addr().String()) && (secure == nil || g.cfg.Authorize == nil) {
 		return errors.Join(fmt.Errorf("httpgateway: %s is not a loopback address, so it needs TLS and Config.Authorize", l.Addr()), l.Close(), g.Close())
 	}
 	bounded := &listener{l, g, secure, make(chan struct{}, g.connsMax)}

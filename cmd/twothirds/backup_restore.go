@@ -266,6 +266,7 @@ func (f *restoreFlags) report(w io.Writer, g *message.Genesis, checksum message.
 	default:
 		fmt.Fprintf(w, "Start each of the %d replicas with the old cluster's program, which for the key-value store is 'twothirds node':\n"+
 			"  myapp --config %s\n", f.net.replicas, filepath.Join(f.net.out, "replica0", "node.toml"))
+		f.net.printClients(w)
 	}
 	fmt.Fprintln(w, "Give the new genesis.toml to all clients and fencing guards; see docs/backup.md.")
 }

@@ -43,7 +43,7 @@ func newMemberPods(t *testing.T) *memberPods {
 	for _, mount := range mounts {
 		p.paths[mount.Name] = mount.MountPath
 	}
-	public, errs, code := program(t, "key", "--out", p.dir+"/operator.pem")
+	public, errs, code := program(t, "key", p.dir+"/net/operator.pem")
 	require.Zero(t, code, errs)
 	p.settings = strings.ReplaceAll(m["ConfigMap"].Data["node.toml"], "_keys = []", fmt.Sprintf("_keys = [%q]", strings.TrimSpace(public)))
 	p.settings += "\nterm = \"5s\"\n" // readiness can take a term
@@ -100,7 +100,7 @@ func (p *memberPods) replaceVolume() {
 	p.run(3, cli.ExitFailed, "If the log is lost", p.spec.Containers[0].Args...)
 	p.operator.run(3, 0, "", "key --out new.pem")
 	creating := p.deploy(3, textOf(p.t, p.dir+"/new.pem"), strings.Replace(p.settings, `# join = "b.example.com`, `join = "org0`, 1))
-	replacing := p.operator.start(3, "member replace 3 new.pem org3:7600 --client-key operator.pem --key net --apply")
+	replacing := p.operator.start(3, "member replace 3 new.pem org3:7600 --client-key net/operator.pem --key net --apply")
 	require.NoError(p.t, creating.Wait())
 	p.boot(3)
 	require.NoError(p.t, replacing.Wait())
@@ -108,7 +108,7 @@ func (p *memberPods) replaceVolume() {
 
 // restore follows the guide in each maintenance pod. The ConfigMaps keep the old genesis.
 func (p *memberPods) restore() {
-	p.operator.run(0, 0, "", "backup save monday.backup --key operator.pem")
+	p.operator.run(0, 0, "", "backup save monday.backup --key net/operator.pem")
 	for _, replica := range p.replicas {
 		replica.stop()
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,6 +22,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/examples/kv"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
@@ -214,14 +218,31 @@ func (s *stage) probe(i int, route string) {
 	}, time.Minute, 50*time.Millisecond, "%s of replica %d", route, i)
 }
 
-// write has the cluster execute an operation.
+// write has the cluster execute an operation of the operator, and refuse one of a stranger.
 func (s *stage) write() {
 	dir := s.t.TempDir()
 	require.NoError(s.t, os.WriteFile(dir+"/genesis.toml", []byte(s.localize(0, textOf(s.t, s.dir+"/net/genesis.toml"))), 0o600))
-	c, _ := dialWithNewKey(s.t, dir)
+	key, err := crypto.LoadKey(s.dir + "/net/operator.pem")
+	require.NoError(s.t, err)
+	c, err := twothirds.Dial(dir+"/genesis.toml", client.Config{Key: key, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(s.t, err)
+	defer c.Close()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	require.NoError(s.t, increment(ctx, c))
+	stranger, _ := dialWithNewKey(s.t, dir)
+	require.ErrorIs(s.t, increment(ctx, stranger), client.ErrKeyNotAllowed)
+}
+
+// mountClients gives machine i the directory net/clients, with the files that the commands of a README create.
+func (s *stage) mountClients(i int, readme, path string) {
+	lines := regexp.MustCompile(`(?m)^twothirds key (\S+) > net/clients/(\S+)$`).FindAllStringSubmatch(textOf(s.t, deployDir+readme), -1)
+	require.Len(s.t, lines, 2)
+	for _, line := range lines {
+		key, err := crypto.LoadKey(s.dir + "/" + line[1])
+		require.NoError(s.t, err)
+		s.mount(i, path+"/"+line[2], crypto.FormatPublic(key.Public()), 0o644)
+	}
 }
 
 func (s *stage) key(i int) string {
@@ -249,6 +270,7 @@ func TestPodsRunACluster(t *testing.T) {
 		s.mount(i, paths["config"]+"/node.toml", m["ConfigMap"].Data["node.toml"], 0o644)
 		s.mount(i, paths["config"]+"/genesis.toml", textOf(t, s.dir+"/net/genesis.toml"), 0o644)
 		s.mount(i, paths["keys"], s.key(i), keyMode)
+		s.mountClients(i, "kubernetes/README.md", paths["clients"])
 		s.emptyVolume(i, paths["data"])
 		gates[i] = s.start(i, gate.Args...)
 		gates[i].await("waiting for a log")
@@ -296,7 +318,7 @@ func TestPodsRunACluster(t *testing.T) {
 	require.NoError(t, os.WriteFile(s.dir+"/genesis.toml", []byte(s.localize(0, textOf(t, s.dir+"/net/genesis.toml"))), 0o600))
 	operator := *s
 	operator.confined = false
-	replacing := operator.start(3, "member replace 3 new.pem 0.0.0.0:7600 --key net --apply")
+	replacing := operator.start(3, "member replace 3 new.pem 0.0.0.0:7600 --key net --apply --client-key net/operator.pem")
 	require.NoError(t, creating.Wait())
 	s.run(3, 0, "", gate.Args...)
 	s.start(3, replica.Args...)
@@ -344,9 +366,10 @@ func (s *stage) runCompose(services ...string) {
 		}
 		require.Len(t, service.Secrets, 1)
 		s.mount(i, service.Secrets[0].Target, source(file.Secrets[service.Secrets[0].Source].File), 0o440)
-		for _, volume := range service.Volumes {
-			_, path, _ := strings.Cut(volume, ":")
-			s.emptyVolume(i, path)
+		if name != "gateway" {
+			require.Len(t, service.Volumes, 2)
+			s.emptyVolume(i, strings.Split(service.Volumes[0], ":")[1])
+			s.mountClients(i, "compose/README.md", strings.Split(service.Volumes[1], ":")[1])
 			s.run(i, cli.ExitFailed, "If the log is lost", service.Command...)
 			s.run(i, 0, fmt.Sprint("created the log of replica ", i), logInit)
 		}
@@ -395,6 +418,8 @@ func (s *stage) runUnit(file string) {
 		last = s.start(i, args...)
 	}
 	s.write()
+	require.NoError(t, os.WriteFile(s.dir+"/genesis.toml", []byte(s.localize(0, textOf(t, s.dir+"/net/genesis.toml"))), 0o600))
+	s.run(0, 0, "", "backup save first.backup --key net/operator.pem")
 	last.await("replica started")
 	last.stop()
 	require.NoError(t, os.RemoveAll(s.root(3)+state+"/log"))

@@ -53,6 +53,7 @@ func gatewayCommand() *cobra.Command {
 	var file string
 	var check bool
 	var logging cli.LogFlags
+	var hosts cli.Hosts
 	cmd := &cobra.Command{
 		Use:    "gateway",
 		Short:  "Run a Redis-compatible gateway to a key-value cluster",
@@ -88,16 +89,13 @@ func gatewayCommand() *cobra.Command {
 			if err != nil {
 				return errors.Join(err, c.Close())
 			}
-			server, err := setup.ServeAdmin(file, f.adminSettings(), gatewayRoutes(cmd.Context(), c, g), log)
+			server, err := setup.ServeAdmin(file, f.adminSettings(), gatewayRoutes(cmd.Context(), c, g, hosts), log)
 			if err != nil {
 				return errors.Join(cli.NotStarted(err, false), g.Close(), c.Close())
 			}
 			defer server.Close()
 			log.Info("serving the Redis protocol", "address", l.Addr().String())
-			var watching sync.WaitGroup
-			watching.Go(func() { logLinks(cmd.Context(), c.Status, log) })
-			saveEpochs(cmd.Context(), c, cluster.Cluster, log)
-			watching.Wait()
+			cluster.follow(cmd.Context(), c, log)
 			end, cancel := context.WithTimeout(context.Background(), f.Timeout+time.Second)
 			defer cancel()
 			return errors.Join(g.Shutdown(end), c.Close()) // answer outstanding commands, or clients may repeat them
@@ -105,6 +103,7 @@ func gatewayCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&file, "config", "", "path to gateway.toml (required)")
 	cmd.Flags().BoolVar(&check, "check", false, cli.CheckUsage)
+	hosts.Add(cmd)
 	logging.Add(cmd)
 	_ = cmd.MarkFlagRequired("config")
 	return cmd
@@ -121,6 +120,14 @@ func redisConnections(log *slog.Logger) int {
 type served struct {
 	*setup.Cluster
 	key *crypto.PrivateKey // the gateway's key
+}
+
+// follow logs the links and saves the changes of members until ctx ends.
+func (s served) follow(ctx context.Context, c *client.Client, log *slog.Logger) {
+	var watching sync.WaitGroup
+	watching.Go(func() { logLinks(ctx, c.Status, log) })
+	saveEpochs(ctx, c, s.Cluster, log)
+	watching.Wait()
 }
 
 // loadServed reads a gateway's genesis and key.

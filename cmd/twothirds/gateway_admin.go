@@ -18,7 +18,8 @@ func (f *gatewayFile) adminSettings() adminserver.Settings {
 }
 
 // gatewayRoutes returns what a gateway serves at its admin address. It is not ready once running has ended.
-func gatewayRoutes(running context.Context, c *client.Client, g *gateway.Gateway) (r setup.Routes) {
+func gatewayRoutes(running context.Context, c *client.Client, g *gateway.Gateway, hosts []string) (r setup.Routes) {
+	r.Hosts = hosts
 	stats := func() metrics.GatewayStats { return metrics.GatewayStats(g.Stats()) }
 	r.Collectors = append(r.Collectors, metrics.NewClientCollector(c), metrics.NewGatewayCollector(stats))
 	r.Ready = []routes.Check{

@@ -22,6 +22,7 @@ import (
 	"github.com/twothirds-bft/twothirds/httpgateway"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/origin"
+	"github.com/twothirds-bft/twothirds/internal/base/secretfile"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/tlsfiles"
 	"github.com/twothirds-bft/twothirds/metrics"
@@ -43,6 +44,7 @@ An operation that a user has signed may be repeated at any gateway. Any other ne
 that, and the same gateway, which stores those keys in its own directory (--dir). The guide is docs/http.md.
 
 A token is a bearer token or the password of basic authentication. In the file of tokens, # begins a comment line.
+Only their owner may have access to that file and to --tls-key.
 New tokens need a restart. The log names a token by the first 12 digits of: printf %s TOKEN | sha256sum
 
 The gateway follows changes of members, and saves them in the epochs.toml beside the genesis.`
@@ -80,6 +82,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	flags.StringVar(&f.tokens, "tokens", "", "file with the tokens that callers may present, one on each line")
 	flags.StringVar(&f.static, "static", "", "directory of web pages to serve at /")
 	flags.StringArrayVar(&f.cfg.AllowedOrigins, "allow-origin", nil, "`origin` whose web pages may use the gateway, such as https://shop.example; may be repeated")
+	(*cli.Hosts)(&f.cfg.AllowedHosts).Add(cmd)
 	flags.StringVar(&f.home, "home", "", "public key of a replica whose results are accepted alone; if it is faulty, they may be false")
 	flags.DurationVar(&f.cfg.Timeout, "timeout", 10*time.Second, "how long a request waits for the cluster")
 	flags.DurationVar(&f.cfg.KeyTTL, "idempotency-ttl", 24*time.Hour, "least time for which an idempotency key is remembered")
@@ -133,8 +136,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watching.Go(func() { logLinks(ctx, c.Status, log) })
-	watching.Go(func() { saveEpochs(ctx, c, cluster.Cluster, log) })
+	watching.Go(func() { cluster.follow(ctx, c, log) })
 	watching.Go(func() { secure.Watch(ctx, log) })
 	return g.Serve(ctx, l, secure.Config())
 }
@@ -207,6 +209,9 @@ func liesIn(path, dir string) bool {
 func readTokens(file string) (func(*http.Request) bool, error) {
 	text, err := configfile.Open(file)
 	if err != nil {
+		return nil, err
+	}
+	if err := secretfile.Check(file); err != nil {
 		return nil, err
 	}
 	valid := make(map[[sha256.Size]byte]bool) // hashed, so that the time of a lookup reveals nothing

@@ -23,21 +23,26 @@ func TestHTTPGatewayRefusesBadFlags(t *testing.T) {
 	for name, text := range map[string]string{"good": testToken, "short": "# a\nabc", "empty": "\n"} {
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	}
+	require.NoError(t, os.WriteFile("shared", []byte(testToken), 0o600))
+	require.NoError(t, os.Chmod("shared", 0o644))
 	for flags, want := range map[string]string{
+		"--tokens shared":                          "chmod 600",
+		"--tls-cert good --tls-key shared":         "chmod 600",
+		"--allow-host a.example:443":               "without a scheme, a port",
 		"--listen 0.0.0.0:1 --tokens good":         "not a loopback address",
 		"--listen [::]:1 --tls-cert a --tls-key b": "not a loopback address",
-		"--listen 7380":                   "HOST:PORT",
-		"--tls-cert good --tls-key good":  "PEM format",
-		"--tokens short":                  "short, line 2",
-		"--tokens empty":                  "has no token",
-		"--static .":                      "would publish key.pem",
-		"--static pages --dir pages/keys": "would publish pages/keys",
-		"--token-share 50":                "needs --tokens",
-		"--token-share 0 --tokens good":   "from 1 to 100",
-		"--allow-origin null":             "--allow-origin: ",
-		"--home 0":                        "--home",
-		"--static missing":                "--static",
-		"--idempotency-ttl 0":             "must be positive",
+		"--listen 7380":                            "HOST:PORT",
+		"--tls-cert good --tls-key good":           "PEM format",
+		"--tokens short":                           "short, line 2",
+		"--tokens empty":                           "has no token",
+		"--static .":                               "would publish key.pem",
+		"--static pages --dir pages/keys":          "would publish pages/keys",
+		"--token-share 50":                         "needs --tokens",
+		"--token-share 0 --tokens good":            "from 1 to 100",
+		"--allow-origin null":                      "--allow-origin: ",
+		"--home 0":                                 "--home",
+		"--static missing":                         "--static",
+		"--idempotency-ttl 0":                      "must be positive",
 	} {
 		root := rootCommand()
 		root.SetArgs(strings.Fields("http-gateway --genesis missing.toml --key key.pem --dir keys " + flags))

@@ -21,7 +21,7 @@ import (
 
 // A new flag that takes text must be listed either in pathFlags or here.
 func TestPathFlagsAreComplete(t *testing.T) {
-	others := strings.Fields("address allow-origin bugs challenge checksum ci class clients-at congestion encoding fault faults faulty home host hosts id kill liar link listen log " +
+	others := strings.Fields("address allow-host allow-origin bugs challenge checksum ci class clients-at congestion encoding fault faults faulty home host hosts id kill liar link listen log " +
 		"log-format log-level nonce only operation public-key query readmit remove replace seed seeds shard sign-for signer ssh strategies trust-snapshot via with without")
 	name := regexp.MustCompile(`(?m)^ {2,6}(?:-\w, )?--([\w-]+)`)
 	var found []string

@@ -15,7 +15,8 @@ import (
 const placeHelp = `--app names a program that calls twothirds.Main, or the directory of its main package. Arguments after --
 replace its command line, 'node --config {config}'. In them, {config} is a replica's node.toml, {dir} its
 directory, {id} its id and {out} a directory that disk faults do not touch. Keep all data in {dir}.
-The replicas use their clocks as if trust_clock were set. They run on loopback, in --namespaces, or on --hosts.
+The replicas use their clocks as if trust_clock were set, and admit any client. They run on loopback, in --namespaces,
+or on --hosts.
 See docs/hosts.md.
 
 With --hosts, your ssh configuration applies, except for its options for interactive logins and forwarding.

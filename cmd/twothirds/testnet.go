@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,9 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -38,7 +41,8 @@ type testnetConfig struct {
 	redisTimeout time.Duration  // timeout of the gateway; 0 = default
 	restore      *setup.Restore // nil unless the cluster is founded on a backup
 
-	addresses []configfile.Address // of the replicas, once they are written
+	addresses   []configfile.Address // of the replicas, once they are written
+	operatorKey string               // the path of that key, if the replicas list their clients
 }
 
 func testnetCommand() *cobra.Command {
@@ -64,9 +68,10 @@ your own application:  ./myapp --config %[2]s/replica0/node.toml; see docs/appli
 `, c.replicas, c.out, c.redisPort)
 			for i := c.replicas; i < c.replicas+c.spares; i++ {
 				fmt.Fprintf(cmd.OutOrStdout(), `a spare replica:       twothirds node --config %[1]s/replica%[2]d/node.toml --bootstrap
-                       twothirds member add %[1]s/replica%[2]d/key.pem %[3]s --genesis %[1]s/genesis.toml --key %[1]s --apply
-`, c.out, i, c.addresses[i])
+                       twothirds member add %[1]s/replica%[2]d/key.pem %[3]s --genesis %[1]s/genesis.toml --key %[1]s --apply%[4]s
+`, c.out, i, c.addresses[i], c.clientKeyFlag())
 			}
+			c.printClients(cmd.OutOrStdout())
 			if len(c.hosts) > 0 {
 				fmt.Fprintln(cmd.OutOrStdout(), "Move each replica's directory to its host. Keep no copy of its log: a replica that starts from one could contradict its votes.")
 			}
@@ -77,6 +82,24 @@ your own application:  ./myapp --config %[2]s/replica0/node.toml; see docs/appli
 	cli.InitialData(cmd, &c.initialData, "the cluster")
 	_ = cmd.MarkFlagRequired("out")
 	return cmd
+}
+
+// clientKeyFlag returns what an operator's command needs to be admitted.
+func (c *testnetConfig) clientKeyFlag() string {
+	if c.operatorKey == "" {
+		return ""
+	}
+	return " --client-key " + remedy.Quote(c.operatorKey)
+}
+
+// printClients says who may connect, if the replicas list their clients.
+func (c *testnetConfig) printClients(w io.Writer) {
+	if c.operatorKey == "" {
+		return
+	}
+	fmt.Fprintf(w, "The replicas admit only the gateway and the operator. Add other clients to client_keys in each node.toml.\n"+
+		"The operator's key may also download backups. Pass it to commands, as in:\n  twothirds status --genesis %s%s\n",
+		remedy.Quote(filepath.Join(c.out, "genesis.toml")), c.clientKeyFlag())
 }
 
 // declare declares the flags, which 'twothirds backup restore' has too.
@@ -130,12 +153,17 @@ func (c *testnetConfig) write() error {
 	if err != nil {
 		return err
 	}
+	dir := filepath.Join(c.out, "gateway")
+	key, err := setup.NewKey(dir)
+	if err != nil {
+		return err
+	}
+	t.ClientKeys = []string{crypto.FormatPublic(key.Public())}
 	if err := t.Write(); err != nil {
 		return err
 	}
-	dir := filepath.Join(c.out, "gateway")
-	if _, err := setup.NewKey(dir); err != nil {
-		return err
+	if t.Exposed() {
+		c.operatorKey = t.OperatorKey()
 	}
 	if err := t.ShareGenesis(dir); err != nil {
 		return err

@@ -13,6 +13,8 @@ x-container: &container
 
 x-genesis: &genesis {source: genesis, target: /etc/twothirds/genesis.toml}
 
+x-clients: &clients ./net/clients:/etc/twothirds-clients:ro
+
 x-replica: &replica
   <<: *container
   mem_limit: 3g # see docs/operations.md
@@ -24,22 +26,22 @@ services:
   replica0:
     <<: *replica
     secrets: [{source: key0, target: /run/secrets/key.pem}]
-    volumes: ["data0:/var/lib/twothirds"]
+    volumes: ["data0:/var/lib/twothirds", *clients]
     ports: ["127.0.0.1:7700:7700"]
   replica1:
     <<: *replica
     secrets: [{source: key1, target: /run/secrets/key.pem}]
-    volumes: ["data1:/var/lib/twothirds"]
+    volumes: ["data1:/var/lib/twothirds", *clients]
     ports: ["127.0.0.1:7701:7700"]
   replica2:
     <<: *replica
     secrets: [{source: key2, target: /run/secrets/key.pem}]
-    volumes: ["data2:/var/lib/twothirds"]
+    volumes: ["data2:/var/lib/twothirds", *clients]
     ports: ["127.0.0.1:7702:7700"]
   replica3:
     <<: *replica
     secrets: [{source: key3, target: /run/secrets/key.pem}]
-    volumes: ["data3:/var/lib/twothirds"]
+    volumes: ["data3:/var/lib/twothirds", *clients]
     ports: ["127.0.0.1:7703:7700"]
   gateway:
     <<: *container

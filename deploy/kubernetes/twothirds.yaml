@@ -1,4 +1,5 @@
-# Four replicas. They also need the ConfigMap twothirds-genesis and the Secret twothirds-keys: see README.md.
+# Four replicas. They also need the ConfigMaps twothirds-genesis and twothirds-clients, and the Secret twothirds-keys:
+# see README.md.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -21,6 +22,8 @@ data:
     listen = "0.0.0.0:7600"
     admin = "0.0.0.0:7700"
     join = "twothirds.twothirds.svc:7600" # only a replica whose key is not in the genesis uses this
+    client_keys_dir = "/etc/twothirds-clients" # the ConfigMap twothirds-clients, with one public key in each entry
+    backup_keys = []
     keep = "1Gi"
     log_format = "json"
 ---
@@ -106,6 +109,7 @@ spec:
           volumeMounts: &mounts
             - {name: data, mountPath: /var/lib/twothirds}
             - {name: config, mountPath: /etc/twothirds, readOnly: true}
+            - {name: clients, mountPath: /etc/twothirds-clients, readOnly: true}
             # The container sees only its own key. The node that runs it holds the whole Secret.
             - {name: keys, mountPath: /etc/twothirds-key/key.pem, subPathExpr: $(POD_NAME), readOnly: true}
           resources: &resources
@@ -149,6 +153,8 @@ spec:
           secret:
             secretName: twothirds-keys
             defaultMode: 288 # 0440: the file belongs to root, and the replica reads it through fsGroup
+        - name: clients
+          configMap: {name: twothirds-clients}
   volumeClaimTemplates:
     - metadata:
         name: data

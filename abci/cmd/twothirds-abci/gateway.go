@@ -21,8 +21,8 @@ const gatewayHelp = `Serve CometBFT's JSON-RPC routes, and accept an answer only
 
 A client that asks a single replica has to trust it. The gateway sends a transaction to all validators, and confirms
 results and queries with several replicas. Clients trust the gateway, and the gateway trusts that each address leads
-to its replica. So run it beside the client, and reach the replicas over a private network or through https:// URLs.
-On Linux, SSL_CERT_FILE names a private certificate authority.
+to its replica. So run it beside the client. Beyond loopback, each address must be a URL: https:// for a proxy on the
+replica's machine, or http:// on a network that you trust. On Linux, SSL_CERT_FILE names a private certificate authority.
 
 The gateway follows changes of members, and --replicas may name future ones. If the replicas restrict their clients,
 put an allowed key into gateway.pem beside genesis.toml.`
@@ -58,9 +58,10 @@ func gatewayCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&cfg.Genesis, "genesis", "", "path of the cluster's genesis.toml (required)")
-	cli.Words(cmd, &replicas, "replicas", "ID=HOST:PORT or ID=URL for each replica, with the address of its --rpc (required)")
+	cli.Words(cmd, &replicas, "replicas", "ID=URL, or ID=HOST:PORT on loopback, for each replica, with the address of its --rpc (required)")
 	f.StringVar(&cfg.Listen, "listen", clientAddress, "HOST:PORT to listen on")
 	f.IntVar(&cfg.Connections, "connections", 0, "maximum number of client connections (default 900)")
+	(*cli.Hosts)(&cfg.Hosts).Add(cmd)
 	logging.Add(cmd)
 	markRequired(cmd, "genesis", "replicas")
 	return cmd

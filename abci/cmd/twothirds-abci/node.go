@@ -35,8 +35,8 @@ persistent_kvstore run CometBFT's example in this process; the second keeps its 
 CometBFT's defaults: --app ` + appAddress + ` and --rpc ` + clientAddress + `.
 
 The replica serves /status, /livez, /readyz and /metrics at the admin address in node.toml. SIGHUP reloads
-client_keys, client_keys_dir, backup_keys, max_clients and avoid. The flags for logging take precedence over log_format
-and log_level in node.toml.
+client_keys, client_keys_dir, allow_any_client, backup_keys, max_clients and avoid. The flags for logging take
+precedence over log_format and log_level in node.toml.
 
 'twothirds-abci testnet' creates a log for each member. Any other replica needs --bootstrap at its first start, and
 never again. A replica that has lost its log must be replaced (docs/members.md). Until then, start it once with
@@ -48,6 +48,7 @@ type nodeFlags struct {
 	index          bool
 	cfg            abci.Config
 	logging        cli.LogFlags
+	hosts          cli.Hosts
 }
 
 func nodeCommand() *cobra.Command {
@@ -80,6 +81,7 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&n.cfg.Dir, "dir", "", "directory of the adapter's journal (default: abci beside node.toml)")
 	f.BoolVar(&n.cfg.Engine.Bootstrap, "bootstrap", false, "create the log; only for a replica that has never run")
 	f.BoolVar(&n.cfg.Engine.Learn, "learn", false, "rejoin as a learner after losing the log; the replica never votes again")
+	n.hosts.Add(cmd)
 	n.logging.Add(cmd)
 	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
 		if !f.Changed("dev") {
@@ -110,6 +112,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 	}
 	cfg := n.cfg
 	cfg.NoIndex = !n.index
+	cfg.RPCHosts = n.hosts
 	cfg.EmptyInterval, cfg.Engine.Logger = cmp.Or(cfg.EmptyInterval, -1), n.logging.LoggerTo(cmd.ErrOrStderr())
 	release := limits.SetAside(fitNode(&cfg, limits.Descriptors()))
 	defer release()
@@ -129,7 +132,7 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 			return usage(fmt.Errorf("--app %q: expected tcp://HOST:PORT, unix://PATH, kvstore or persistent_kvstore; gRPC is not supported", n.app))
 		}
 	}
-	return runNode(cmd.Context(), n.file, cfg, hangups)
+	return runNode(n.hosts.Context(cmd.Context()), n.file, cfg, hangups)
 }
 
 // readFiles finds the mistakes in the configuration files before anything starts, and takes the settings for logging

@@ -40,10 +40,12 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Config configures a gateway. The first three fields are required.
+// Config configures a gateway. Listen, Genesis and Replicas are required.
 type Config struct {
 	// Listen is the HOST:PORT at which the gateway serves JSON-RPC.
 	Listen string
+	// Hosts lists the host names that a proxy passes on to a gateway on loopback.
+	Hosts []string
 	// Genesis is the path of genesis.toml. If the cluster restricts its clients, put an allowed key beside it, in
 	// gateway.pem.
 	Genesis string
@@ -83,7 +85,7 @@ func Run(ctx context.Context, cfg Config) error {
 	id := c.Cluster()
 	g := start(l.Addr().String(), hex.EncodeToString(id[:]), replicas, c, log)
 	defer g.close()
-	defer rpc.Serve(l, g, cfg.Connections, log).Close()
+	defer rpc.Serve(l, g, cfg.Connections, log, cfg.Hosts...).Close()
 	<-ctx.Done()
 	return nil
 }

@@ -89,7 +89,7 @@ func inCluster(t *testing.T, test func(c *mockCluster), prepare ...func(c *mockC
 	synctest.Test(t, func(t *testing.T) {
 		c := &mockCluster{t: t}
 		c.setPowers(1, 1, 1, 1)
-		replicas, err := newReplicas(map[message.ReplicaID]string{0: "r0", 1: "r1", 2: "r2", 3: "r3"})
+		replicas, err := newReplicas(map[message.ReplicaID]string{0: "http://r0", 1: "http://r1", 2: "http://r2", 3: "http://r3"})
 		require.NoError(t, err)
 		for id := range message.ReplicaID(4) {
 			m := &mock{c: c, listener: rpctest.Listen(), is: behavior{key: byte(id + 1), cluster: "original", log: "log", event: "event", dislikes: "invalid", delay: time.Millisecond}}
@@ -443,9 +443,11 @@ func TestOneServerVotesOnce(t *testing.T) {
 		c.set(1, func(b *behavior) { b.key = 1 })
 	})
 	for want, urls := range map[string]map[message.ReplicaID]string{
-		"have the same URL":       {0: "http://Node:80/", 1: "tcp://node"},
-		"replica 1: the URL must": {0: "node:1", 1: "ftp://node"},
-		"needs the JSON-RPC URL":  {},
+		"have the same URL":        {0: "http://LocalHost:80/", 1: "tcp://localhost"},
+		"replica 1: the URL must":  {0: "[::1]:1", 1: "ftp://node"},
+		"or http://node:1 if":      {0: "https://node", 1: "node:1"},
+		"or http://192.0.2.1:1 if": {0: "tcp://192.0.2.1:1"},
+		"needs the JSON-RPC URL":   {},
 	} {
 		require.ErrorContains(t, Run(t.Context(), Config{Listen: "127.0.0.1:0", Genesis: "unread", Replicas: urls}), want)
 	}
@@ -512,7 +514,7 @@ func TestHostileReplies(t *testing.T) {
 			go func() { _ = server.Serve(l) }()
 			defer time.Sleep(time.Minute)
 			defer server.Close()
-			replicas, err := newReplicas(map[message.ReplicaID]string{0: "r0"})
+			replicas, err := newReplicas(map[message.ReplicaID]string{0: "http://r0"})
 			require.NoError(t, err)
 			replicas[0].http.Transport.(*http.Transport).DialContext = l.Dial
 			q := question[ctypes.ResultBlock]{method: "block"}

@@ -83,14 +83,22 @@ func newReplicas(urls map[message.ReplicaID]string) (map[message.ReplicaID]*repl
 	return replicas, nil
 }
 
-// parseURL also accepts HOST:PORT and tcp://HOST:PORT, which mean http.
+// parseURL also accepts HOST:PORT and tcp://HOST:PORT on loopback, which mean http. Answers are not signed, so on any other
+// path the operator must choose the scheme.
 func parseURL(text string) (*url.URL, error) {
-	if text = strings.TrimPrefix(text, "tcp://"); !strings.Contains(text, "://") {
+	text = strings.TrimPrefix(text, "tcp://")
+	bare := !strings.Contains(text, "://")
+	if bare {
 		text = "http://" + text
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("the URL must have the form http://HOST:PORT or https://HOST:PORT")
+	}
+	loopback := strings.EqualFold(u.Hostname(), "localhost") || net.ParseIP(u.Hostname()).IsLoopback()
+	if bare && !loopback {
+		return nil, fmt.Errorf("%s is not a loopback address, and plain HTTP would let the network forge its answers; "+
+			"write the https:// URL of a proxy on that machine, or http://%[1]s if you trust the network", u.Host)
 	}
 	return u, nil
 }

@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync"
 
 	rpctypes "github.com/cometbft/cometbft/rpc/jsonrpc/types"
+
+	"github.com/twothirds-bft/twothirds/admin"
 )
 
 // The codes of errors. All but the last are those of JSON-RPC 2.0.
@@ -60,11 +63,17 @@ type handler struct {
 	log     *slog.Logger
 	life    context.Context // ends all calls and sockets
 	sockets sync.WaitGroup
+	listen  net.Addr
+	hosts   []string
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if err := admin.CheckCaller(h.listen, r, h.hosts); err != nil {
+		refuse(w, http.StatusForbidden, Errorf(codeRequest, "%v", err))
+		return
+	}
 	if r.Method != http.MethodGet && r.Method != http.MethodPost {
 		w.Header().Set("Allow", "GET, POST")
 		refuse(w, http.StatusMethodNotAllowed, Errorf(codeRequest, "use GET or POST"))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -53,7 +54,7 @@ func (echo) BroadcastSync(ctx context.Context, tx types.Tx) (*ctypes.ResultBroad
 // direct serves a request that has no connection.
 var direct = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	ctx := context.WithValue(r.Context(), connKey{}, &conn{shared: newListener(nil, 1)})
-	(&handler{backend: newEcho()}).ServeHTTP(w, r.WithContext(ctx))
+	(&handler{backend: newEcho(), listen: new(net.UnixAddr)}).ServeHTTP(w, r.WithContext(ctx))
 })
 
 func callOf(method, params string) string {
@@ -190,6 +191,31 @@ func TestBatchWaitsForItsReader(t *testing.T) {
 		synctest.Wait()
 		require.EqualValues(t, 1, backend.queries.Load())
 	})
+}
+
+func TestLoopbackRefusesWebPages(t *testing.T) {
+	l, err := Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	backend := counting{newEcho(), new(atomic.Int64)}
+	defer Serve(l, backend, 0, slog.New(slog.DiscardHandler), "proxy.example").Close()
+	code := func(route, host, site string) int {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+l.Addr().String()+route, nil)
+		require.NoError(t, err)
+		req.Host = host
+		req.Header.Set("Sec-Fetch-Site", site)
+		res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+		require.NoError(t, err)
+		defer res.Body.Close()
+		return res.StatusCode
+	}
+
+	for _, route := range []string{"/abci_query", "/websocket"} {
+		require.Equal(t, http.StatusForbidden, code(route, "localhost", "cross-site"), route)
+		require.Equal(t, http.StatusForbidden, code(route, "other.example", "same-origin"), route)
+	}
+	require.Zero(t, backend.queries.Load())
+	require.Equal(t, http.StatusOK, code("/abci_query", "localhost", "none"))
+	require.Equal(t, http.StatusOK, code("/abci_query", "proxy.example", ""))
 }
 
 // Whatever the request is, the reply is JSON or empty.

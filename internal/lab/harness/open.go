@@ -133,6 +133,7 @@ func (c *Cluster) build(ctx context.Context) error {
 // write writes the files of all replicas on this machine.
 func (c *Cluster) write(context.Context) error {
 	t := setup.Testnet{Dir: c.space.dir, Spares: c.cfg.Spares, Separate: true, Interval: 128, Level: message.FoundingLevel, InitialData: c.cfg.InitialData}
+	t.AnyClient = true // the load and the floods make their keys while they run, and the cluster ends with the run
 	for _, h := range c.hosts {
 		t.Listen = append(t.Listen, configfile.Address(h.Public))
 		t.Bind = append(t.Bind, configfile.Address(h.Listen))

@@ -88,8 +88,8 @@ func (f *Facts) addClients(n *setup.Node) {
 	switch {
 	case n.Settings.ClientKeysDir != "":
 		more = fmt.Sprintf(", including those in %s", n.Settings.ClientKeysDir)
-	case c.Keys == nil && !configfile.Address(n.Address()).Loopback():
-		more = ", also from other machines; set client_keys or client_keys_dir to restrict access"
+	case n.Settings.AnyClient:
+		more = ", because allow_any_client is set"
 	}
 	f.Add("client keys", "%s%s", c.Allowed(), more)
 	more = ""

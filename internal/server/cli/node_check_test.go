@@ -45,6 +45,8 @@ func TestCheckRefusesWhatTheStartRefuses(t *testing.T) {
 	}{
 		{file: ownFiles + "accept_snapshot = 8", says: "accept_snapshot needs again", status: ExitUsage},
 		{file: joining + "accept_snapshot = 8", says: "accept_snapshot needs again", status: ExitUsage},
+		{file: ownFiles + "listen = '192.0.2.1:7600'", says: "client_keys or client_keys_dir, or set allow_any_client = true", status: ExitUsage},
+		{file: strings.Replace(joining, "127.0.0.1", "192.0.2.1", 1), says: "allow_any_client", status: ExitUsage},
 		{file: ownFiles + "timeout_min = '2s'", cfg: pbft.Config{TimeoutMax: time.Second}, says: "TimeoutMax", status: ExitUsage},
 		{file: ownFiles, cfg: pbft.Config{Window: 999}, says: "a window of 999", status: ExitUsage},
 		{file: ownFiles, cfg: pbft.Config{Avoid: []message.ReplicaID{1, 2}}, says: "Avoid", status: ExitUsage},
@@ -72,7 +74,7 @@ func TestCheckRefusesWhatTheStartRefuses(t *testing.T) {
 func TestCheckRefusesOnePortForTwoServers(t *testing.T) {
 	configure := inTestnet(t)
 	for listen, want := range map[string]int{"127.0.0.1:7700": ExitUsage, ":7700": ExitUsage, "127.0.0.2:7700": 0, ":7600": 0} {
-		configure(ownFiles + "admin = '127.0.0.1:7700'\nlisten = '" + listen + "'")
+		configure(ownFiles + "client_keys = []\nadmin = '127.0.0.1:7700'\nlisten = '" + listen + "'")
 
 		status, output := runOnce(t, pbft.Config{Application: new(closer)}, nil, "--check")
 

@@ -16,8 +16,8 @@ func ReloadCommand(program string) *cobra.Command {
 		Short: "Make a running replica reload its lists of keys and of avoided members",
 		Long: `Send SIGHUP to the replica with this process id, for containers that have no kill command. There the id is usually 1.
 
-The replica reloads client_keys, client_keys_dir, backup_keys, max_clients and avoid, and logs the outcome. This
-command does not wait for that. A process that does not handle SIGHUP, such as a gateway, is ended by it.`,
+The replica reloads client_keys, client_keys_dir, allow_any_client, backup_keys, max_clients and avoid, and logs the
+outcome. This command does not wait for that. A process that does not handle SIGHUP, such as a gateway, is ended by it.`,
 		Example: "  kubectl exec POD -- " + program + " node reload 1",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync/atomic"
 
@@ -30,6 +31,7 @@ func (f *NodeFile) AdminSettings() adminserver.Settings {
 type Routes struct {
 	admin.Config
 	Collectors []prometheus.Collector
+	Hosts      []string // the names that a proxy passes on
 }
 
 // ServeAdmin starts the admin server that a configuration file describes. It returns nil if there is no admin address.
@@ -55,7 +57,17 @@ func ServeAdmin(file string, s adminserver.Settings, routes Routes, log *slog.Lo
 	for _, f := range extend {
 		h = f(h)
 	}
-	return adminserver.Serve(l, certificates, h, log), nil
+	return adminserver.Serve(l, certificates, refusePages(l.Addr(), routes.Hosts, h), log), nil
+}
+
+func refusePages(listen net.Addr, hosts []string, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if err := admin.CheckCaller(listen, req, hosts); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		h.ServeHTTP(w, req)
+	})
 }
 
 // stage is what the admin server of a replica reports on: a running replica, or a step of its start.
@@ -162,7 +174,7 @@ func receiveAll[T any](send func(chan<- T)) []T {
 }
 
 // serveAdmin starts the replica's admin server.
-func (n *Node) serveAdmin(s *stage, log *slog.Logger) (*adminserver.Server, error) {
+func (n *Node) serveAdmin(s *stage, hosts []string, log *slog.Logger) (*adminserver.Server, error) {
 	var extend []func(http.Handler) http.Handler
 	if n.Instruments != nil {
 		extend = append(extend, n.Instruments.Route)
@@ -170,6 +182,7 @@ func (n *Node) serveAdmin(s *stage, log *slog.Logger) (*adminserver.Server, erro
 	routes := Routes{
 		Config:     admin.Config{Replica: s.replica.Load, Starting: s.describe},
 		Collectors: []prometheus.Collector{metrics.NewReplicaCollector(s.replica.Load), applicationMetrics{s}},
+		Hosts:      hosts,
 	}
 	return ServeAdmin(n.File, n.Settings.AdminSettings(), routes, log, extend...)
 }

@@ -20,7 +20,7 @@ const keyFileMax = 16 << 10
 func readClientKeys(says *NodeFile, about *configfile.TOML) map[transport.Peer]bool {
 	if says.ClientKeys == nil && says.ClientKeysDir == "" {
 		if about.Has("client_keys_dir") {
-			about.Wrong("client_keys_dir", "client_keys_dir is empty: name a directory, or remove the line to allow any key")
+			about.Wrong("client_keys_dir", "client_keys_dir is empty: name a directory, or remove the line")
 		}
 		return nil
 	}

@@ -24,7 +24,8 @@ type Clients struct {
 	Backup map[transport.Peer]bool // the keys that may download backups; never modified
 	Wanted int                     // the configured connection limit
 	Limit  int                     // Wanted, or less if the process may not open that many files
-	named  bool                    // node.toml has one of the settings
+	named  bool                    // node.toml has one of the settings that restrict clients
+	anyKey bool                    // node.toml has allow_any_client
 }
 
 // readClients reads the client settings. The default connection limit is the number of sessions in the genesis.
@@ -32,7 +33,27 @@ func readClients(says *NodeFile, sessions int, about *configfile.TOML) Clients {
 	c := Clients{Keys: readClientKeys(says, about), Backup: readKeyList("backup_keys", says.BackupKeys, about)}
 	c.Wanted = cmp.Or(says.MaxClients, max(sessions, transport.Limits{}.WithDefaults().ClientsMax))
 	c.Limit, c.named = min(c.Wanted, limits.Descriptors().Clients), c.Keys != nil || says.MaxClients > 0
+	c.anyKey = says.AnyClient
+	if c.anyKey && c.Keys != nil {
+		about.Wrong("allow_any_client", "allow_any_client contradicts client_keys and client_keys_dir; remove it to admit only the listed clients, or remove the list")
+	}
 	return c
+}
+
+// checkExposure returns an error if a replica at an address would admit strangers although its operator has not said so.
+func (c Clients) checkExposure(address string) error {
+	if c.Keys != nil || c.anyKey || !exposed(address) {
+		return nil
+	}
+	return errExposed
+}
+
+var errExposed = errors.New("the replica listens beyond loopback, and node.toml does not say who may connect; " +
+	"list the clients' public keys in client_keys or client_keys_dir, or set allow_any_client = true to let anybody send operations and queries")
+
+// exposed reports whether other machines can reach a listener at an address. The empty address stands for no listener.
+func exposed(address string) bool {
+	return address != "" && !configfile.Address(address).Loopback()
 }
 
 // admit returns the function for SetClients.
@@ -67,11 +88,24 @@ type gate struct {
 	avoid    []message.ReplicaID
 	replica  *pbft.Replica // that was started last, or nil
 	log      *slog.Logger
-	warned   bool // the warning that any key may connect has been logged
+	public   string // an address beyond loopback that the replica has tried to listen on, or ""
 }
 
 var errUnrestricted = errors.New("client_keys, client_keys_dir and max_clients need an endpoint with a SetClients method, " +
 	"but the endpoint from Config.Connect has none; remove these settings, or use transport.Config.Admit")
+
+// expose checks that the replica may listen on an address. Later reloads must then keep that true.
+func (g *gate) expose(address string) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.clients.checkExposure(address); err != nil {
+		return err
+	}
+	if exposed(address) {
+		g.public = address
+	}
+	return nil
+}
 
 // Clients returns the current settings for clients.
 func (n *Node) Clients() Clients {
@@ -145,7 +179,7 @@ func (n *Node) gated(c connect, log *slog.Logger) connect {
 		if err != nil {
 			return nil, errors.Join(&configfile.Error{File: n.File, What: err.Error()}, e.Close())
 		}
-		n.warnOfClients()
+		n.warnOfLimit()
 		return e, nil
 	}
 }
@@ -153,6 +187,9 @@ func (n *Node) gated(c connect, log *slog.Logger) connect {
 // apply makes c the current settings. A program's own endpoint keeps its settings as long as node.toml has none. g.mu
 // is held.
 func (g *gate) apply(c Clients) (err error) {
+	if err := c.checkExposure(g.public); err != nil {
+		return err
+	}
 	switch {
 	case g.foreign && !c.named && !g.clients.named:
 	case g.endpoint != nil:
@@ -166,17 +203,12 @@ func (g *gate) apply(c Clients) (err error) {
 	return err
 }
 
-// warnOfClients warns if the connection limit was lowered, and warns once if any key may connect over the network.
-func (n *Node) warnOfClients() {
+// warnOfLimit warns if the connection limit was lowered.
+func (n *Node) warnOfLimit() {
 	g := &n.gate
 	g.mu.Lock()
 	c, log := g.clients, g.logger()
-	open := c.Keys == nil && !g.foreign && !g.warned && !configfile.Address(n.Address()).Loopback()
-	g.warned = g.warned || open
 	g.mu.Unlock()
-	if open {
-		log.Warn("any client key may connect from other machines; set client_keys or client_keys_dir", "listen", n.Address(), "file", n.File)
-	}
 	if c.Limit < c.Wanted {
 		log.Warn("connection limit lowered to fit the limit on open files; raise ulimit -n or lower max_clients", "wanted", c.Wanted, "max_clients", c.Limit)
 	}
@@ -184,8 +216,8 @@ func (n *Node) warnOfClients() {
 
 func (g *gate) logger() *slog.Logger { return cmp.Or(g.log, slog.Default()) }
 
-// Reload reads client_keys, client_keys_dir, backup_keys, max_clients and avoid again, and disconnects the clients that
-// are no longer allowed. If it fails, the settings stay as they were. It logs the outcome. It may be called at any time.
+// Reload reads the settings for clients and avoid again, and disconnects the clients that are no longer allowed.
+// If it fails, the settings stay as they were. It logs the outcome. It may be called at any time.
 func (n *Node) Reload() error {
 	g := &n.gate
 	g.reloading.Lock()
@@ -212,7 +244,7 @@ func (n *Node) Reload() error {
 		return err
 	}
 	log.Info("client settings reloaded", "client_keys", c.Allowed(), "max_clients", c.Limit, "backup_keys", len(c.Backup), "avoid", says.Avoid)
-	n.warnOfClients()
+	n.warnOfLimit()
 	return nil
 }
 

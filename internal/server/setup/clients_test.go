@@ -10,13 +10,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/transport"
 	"github.com/twothirds-bft/twothirds/transport/memory"
 	"github.com/twothirds-bft/twothirds/transport/tcp"
@@ -67,12 +67,13 @@ func TestClientKeys(t *testing.T) {
 
 	write("notes.txt", []byte("no key"))
 	for line, want := range map[string]string{
-		"client_keys = ['12']":        "client_keys, entry 1",
-		"client_keys = 'clients'":     "expected a list",
-		"client_keys_dir = ''":        "client_keys_dir is empty",
-		"client_keys_dir = 'gone'":    "no such file",
-		"client_keys_dir = 'clients'": "notes.txt",
-		"max_clients = 0":             "must be between 1 and",
+		"client_keys = ['12']":                      "client_keys, entry 1",
+		"client_keys = 'clients'":                   "expected a list",
+		"client_keys_dir = ''":                      "client_keys_dir is empty",
+		"client_keys_dir = 'gone'":                  "no such file",
+		"client_keys_dir = 'clients'":               "notes.txt",
+		"client_keys = []\nallow_any_client = true": "contradicts",
+		"max_clients = 0":                           "must be between 1 and",
 	} {
 		set("%s", line)
 		_, err := ReadNode(path)
@@ -101,17 +102,97 @@ func TestBackupKeys(t *testing.T) {
 	require.False(t, allow(key.Public()))
 }
 
-func TestOpenReplicaWarnsOnce(t *testing.T) {
+func TestReplicaBeyondLoopbackMustChooseItsClients(t *testing.T) {
 	path, set := nodeWith(t)
-	for lines, want := range map[string]int{"": 0, "listen = '0.0.0.0:7600'": 1, "listen = '0.0.0.0:7600'\nclient_keys = []": 0} {
+	for lines, want := range map[string]error{
+		"":                          nil,
+		"listen = 'localhost:7600'": nil,
+		"listen = '0.0.0.0:7600'":   errExposed,
+		"listen = ':7600'":          errExposed,
+		"listen = 'a.example:7600'": errExposed,
+		"listen = ':7600'\nbackup_keys = []\nmax_clients = 9": errExposed,
+		"listen = ':7600'\nallow_any_client = false":          errExposed,
+		"listen = ':7600'\nallow_any_client = true":           nil,
+		"listen = ':7600'\nclient_keys = []":                  nil,
+	} {
 		set("%s", lines)
 		n, err := ReadNode(path)
 		require.NoError(t, err)
-		var log bytes.Buffer
-		n.gate.log = slog.New(slog.NewTextHandler(&log, nil))
-		n.warnOfClients() // as a start does, without opening the address
-		require.NoError(t, n.Reload())
-		require.Equal(t, want, strings.Count(log.String(), "any client key may connect"), lines)
+
+		cfg := n.FileOnly()
+		_, err = n.Check(cfg)
+		require.ErrorIs(t, err, want, lines)
+
+		cfg.Connect = n.Connect(nil)
+		_, err = n.Check(cfg)
+		require.NoError(t, err, "a program's own Connect is exempt")
+	}
+}
+
+func TestReloadDoesNotOpenAReplica(t *testing.T) {
+	path, set := nodeWith(t)
+	set("client_keys = []")
+	n, err := ReadNode(path)
+	require.NoError(t, err)
+	require.NoError(t, n.gate.expose("192.0.2.1:7600")) // as a start does, without opening the address
+
+	set("")
+	require.ErrorIs(t, n.Reload(), errExposed)
+	require.NotNil(t, n.Clients().admit())
+
+	set("allow_any_client = true")
+	require.NoError(t, n.Reload())
+	require.Nil(t, n.Clients().admit())
+}
+
+func TestMoveDoesNotOpenAReplica(t *testing.T) {
+	path, _ := nodeWith(t)
+	n, err := ReadNode(path)
+	require.NoError(t, err)
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var log bytes.Buffer
+	m := &movable{log: slog.New(slog.NewTextHandler(&log, nil)), gate: &n.gate, self: n.Public, cluster: n.Cluster, socket: socket.(*net.TCPListener)}
+	defer m.Close()
+	caller, err := net.Dial("tcp", socket.Addr().String())
+	require.NoError(t, err)
+	defer caller.Close()
+
+	m.moveTo("192.0.2.1:7600")
+	accepted, err := m.Accept()
+
+	require.NoError(t, err)
+	require.NoError(t, accepted.Close())
+	require.Contains(t, log.String(), "allow_any_client")
+}
+
+func TestTestnetChoosesItsClients(t *testing.T) {
+	local := []configfile.Address{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"}
+	mixed := append(local[:3:3], "192.0.2.1:1")
+	for name, c := range map[string]struct {
+		net         Testnet
+		listed, any bool
+	}{
+		"loopback":         {net: Testnet{Listen: local, AnyClient: true}},
+		"one is remote":    {net: Testnet{Listen: mixed}, listed: true},
+		"bound elsewhere":  {net: Testnet{Listen: local, Bind: mixed}, listed: true},
+		"open to everyone": {net: Testnet{Listen: mixed, AnyClient: true}, any: true},
+	} {
+		c.net.Dir = filepath.Join(t.TempDir(), "net")
+		c.net.Interval = 16
+		require.NoError(t, c.net.Write())
+		operator, err := ReadPublicKey(c.net.OperatorKey())
+		require.Equal(t, c.listed, err == nil, name)
+
+		for i := range 4 {
+			n, err := ReadNode(filepath.Join(c.net.replicaDir(i), "node.toml"))
+			require.NoError(t, err)
+			_, err = n.Check(n.FileOnly())
+			require.NoError(t, err, name)
+			require.Equal(t, c.any, n.Settings.AnyClient, name)
+			require.Equal(t, c.listed, n.Clients().Keys[operator], name)
+			require.Equal(t, c.listed, n.Clients().Backup[operator], name)
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ func (n *Node) listenForLinks(cfg *pbft.Config) (net.Listener, error) {
 		return n.Listen()
 	}
 	log := cmp.Or(cfg.Logger, slog.Default())
-	l, err := net.Listen("tcp", n.Address())
+	l, err := n.Listen()
 	if errors.Is(err, syscall.EADDRNOTAVAIL) && n.Overrides[n.Public] == "" {
 		log.Info("this replica's address is not on this machine; asking the members whether it has been moved", "address", n.Address())
 		ctx, cancel := context.WithTimeout(cmp.Or(cfg.Context, context.Background()), fetchAddressMax)
@@ -40,7 +40,10 @@ func (n *Node) listenForLinks(cfg *pbft.Config) (net.Listener, error) {
 			return nil, err
 		}
 	}
-	return &movable{log: log, self: n.Public, cluster: n.Cluster, socket: l.(*net.TCPListener), address: n.Address(), wanted: n.Members[n.Public]}, nil
+	return &movable{
+		log: log, gate: &n.gate, self: n.Public, cluster: n.Cluster,
+		socket: l.(*net.TCPListener), address: n.Address(), wanted: n.Members[n.Public],
+	}, nil
 }
 
 // fetchAddressMax is how long a start waits for a new address, before it reports that it cannot listen on the known
@@ -66,6 +69,7 @@ func (n *Node) fetchAddress(ctx context.Context) {
 // movable is a listener whose address can change. Accept changes it, so that no lookup of a name delays the replica.
 type movable struct {
 	log     *slog.Logger
+	gate    *gate
 	self    transport.Peer
 	cluster Cluster // for the overrides; only Accept uses it
 	address string  // of socket; only Accept uses it
@@ -101,6 +105,10 @@ func (m *movable) Accept() (net.Conn, error) {
 		wanted = cmp.Or(m.cluster.Overrides[m.self], wanted)
 	}
 	if !moved || wanted == m.address {
+		return socket.Accept()
+	}
+	if err := m.gate.expose(wanted); err != nil {
+		m.log.Warn("this replica has been moved and may not listen on its new address; correct node.toml and restart it", "address", wanted, "err", err)
 		return socket.Accept()
 	}
 	l, err := net.Listen("tcp", wanted)

@@ -105,14 +105,16 @@ type NodeFile struct {
 
 	// List of the public keys that [may connect](#choose-who-may-connect) as clients. Members need not be listed, and a
 	// key that is commented out with `#` is not admitted. Give all replicas the same list, because one replica can have a
-	// request ordered, but the client needs f+1 replicas for its result. Default: Any key.
-	ClientKeys []string `toml:"client_keys,omitempty"`
+	// request ordered, but the client needs f+1 replicas for its result. Default: Any key, on loopback only.
+	ClientKeys []string `toml:"client_keys,omitempty" comment:"public keys of the clients that may connect"`
 	// Directory with one file for each further key that may connect. Subdirectories, names that begin with a dot and files
 	// with only comments are ignored.
 	ClientKeysDir configfile.Path `toml:"client_keys_dir,omitempty"`
+	// Lets any key connect as a client. A replica that listens beyond loopback needs either this or a list of clients.
+	AnyClient bool `toml:"allow_any_client,omitempty" comment:"anybody who can reach this replica may connect as a client"`
 	// List of the public keys that may connect and [download backups](backup.md). This list alone does not restrict other
 	// clients.
-	BackupKeys []string `toml:"backup_keys,omitempty"`
+	BackupKeys []string `toml:"backup_keys,omitempty" comment:"public keys that may download backups"`
 	// Maximum number of client connections. At the limit, a new client evicts a connection that has not been served yet,
 	// or is refused. Lowering the limit disconnects nobody. A low limit on open files lowers it, with a warning. Default:
 	// 256, or `sessions` if the genesis sets a larger value.

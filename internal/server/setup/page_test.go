@@ -51,7 +51,7 @@ func nodeWithPage(t *testing.T) *setup.Node {
 // monitor that keeps using its connection keeps it.
 func TestAbandonedPageConnections(t *testing.T) {
 	longtest.Slow(t)
-	const request = "GET /status HTTP/1.1\r\nHost: replica\r\n\r\n"
+	const request = "GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	n := nodeWithPage(t)
 	r, err := n.Start(pbft.Config{Application: says(""), Logger: slog.New(slog.DiscardHandler)}, setup.Fields)
 	require.NoError(t, err)

@@ -76,6 +76,14 @@ func (n *Node) validate(cfg pbft.Config) error {
 		if err := n.Settings.AdminSettings().CheckApart(configfile.Address(n.Address())); err != nil {
 			return err
 		}
+		// A joining replica may not know its address yet. Members at loopback addresses would give it one of those.
+		address := n.Address()
+		if n.Joining() {
+			address = cmp.Or(address, string(n.Settings.Join))
+		}
+		if err := n.Clients().checkExposure(address); err != nil {
+			return err
+		}
 		cfg.Connect = func(transport.Handler, func(transport.Peer)) (transport.Endpoint, error) {
 			return nil, errors.ErrUnsupported
 		}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/origin"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
@@ -41,7 +42,7 @@ func (n *Node) Start(cfg pbft.Config, names OptionNames) (*pbft.Replica, error) 
 	cfg.Logger = n.logger(cfg.Logger)
 	var at stage
 	at.begin("reading the configuration")
-	server, err := n.serveAdmin(&at, cfg.Logger)
+	server, err := n.serveAdmin(&at, nil, cfg.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +123,7 @@ func closeLog(log storage.Log, cause error) error {
 func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), running func(*pbft.Replica), names OptionNames) error {
 	var at stage
 	at.begin("creating the application")
-	server, err := n.serveAdmin(&at, n.logger(nil))
+	server, err := n.serveAdmin(&at, origin.Hosts(ctx), n.logger(nil))
 	if err != nil {
 		return err
 	}
@@ -217,8 +218,13 @@ func (l *lateFile) Write(b []byte) (int, error) {
 // replica.
 func (n *Node) Address() string { return cmp.Or(string(n.Settings.Listen), n.AddressOf(n.Public)) }
 
-// Listen listens on the replica's address.
-func (n *Node) Listen() (net.Listener, error) { return listen(n.File, "listen", n.Address()) }
+// Listen listens on the replica's address, if the settings for clients allow that.
+func (n *Node) Listen() (net.Listener, error) {
+	if err := n.gate.expose(n.Address()); err != nil {
+		return nil, &configfile.Error{File: n.File, What: err.Error(), Cause: err}
+	}
+	return listen(n.File, "listen", n.Address())
+}
 
 // listen listens on the address of the setting named key in file. It returns nil if the address is empty.
 func listen(file, key, address string) (net.Listener, error) {

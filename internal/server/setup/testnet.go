@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +46,10 @@ type Testnet struct {
 	// Separate makes each directory self-contained, for a host of its own. A replica whose address is not a loopback
 	// address then listens on all interfaces, because its name may resolve to an address that its host does not have.
 	Separate bool
+	// ClientKeys are the public keys that may connect, beside the operator's, if a replica listens beyond loopback.
+	ClientKeys []string
+	// AnyClient lets anybody connect instead.
+	AnyClient bool
 	// Restore is nil unless the cluster is founded on a backup. Each replica then gets that backup, spare ones too.
 	Restore *Restore
 }
@@ -62,6 +67,10 @@ func (t *Testnet) Write() error {
 	f.InitialData = t.InitialData
 	t.Restore.inherit(&f)
 	founders := len(t.Listen) - t.Spares
+	shared, err := t.chooseClients()
+	if err != nil {
+		return err
+	}
 	for i, address := range t.Listen {
 		key, err := t.saveKey(i)
 		if err != nil {
@@ -70,6 +79,9 @@ func (t *Testnet) Write() error {
 		n := NodeFile{Genesis: t.GenesisPath(), Self: uint32(i), Key: "key.pem", Log: "log", Keep: configfile.Size(max(cmp.Or(t.Keep, keep), 0)), TimeoutMin: t.TimeoutMin}
 		n.NoDispersal, n.AllowFewer = t.NoDispersal, founders == 1
 		n.Term = t.Term
+		n.AnyClient = shared.AnyClient
+		n.ClientKeys = shared.ClientKeys
+		n.BackupKeys = shared.BackupKeys
 		if i < founders {
 			f.Members = append(f.Members, genesis.Member{ID: uint32(i), Key: crypto.FormatPublic(key.Public()), Power: t.power(i), Address: address})
 		} else {
@@ -108,6 +120,37 @@ func (t *Testnet) Write() error {
 		err = t.Restore.InstallIn(filepath.Join(t.replicaDir(i), "log"), message.Digest{})
 	}
 	return err
+}
+
+// Exposed reports whether a replica listens beyond loopback.
+func (t *Testnet) Exposed() bool {
+	addresses := t.Listen
+	if len(t.Bind) > 0 {
+		addresses = t.Bind
+	}
+	return slices.ContainsFunc(addresses, func(a configfile.Address) bool { return exposed(string(a)) })
+}
+
+// OperatorKey returns the path of the operator's private key, which Write creates if it lists the clients.
+func (t *Testnet) OperatorKey() string { return filepath.Join(t.Dir, "operator.pem") }
+
+// chooseClients returns the settings that say who may connect to each replica. A cluster on loopback needs none.
+func (t *Testnet) chooseClients() (NodeFile, error) {
+	if !t.Exposed() {
+		return NodeFile{}, nil
+	}
+	if t.AnyClient {
+		return NodeFile{AnyClient: true}, nil
+	}
+	key, err := crypto.Generate(rand.Reader)
+	if err != nil {
+		return NodeFile{}, err
+	}
+	if err := durable.MkdirAll(t.Dir, 0o700); err != nil {
+		return NodeFile{}, err
+	}
+	operator := []string{crypto.FormatPublic(key.Public())}
+	return NodeFile{ClientKeys: slices.Concat(operator, t.ClientKeys), BackupKeys: operator}, crypto.SaveKey(t.OperatorKey(), key)
 }
 
 func (t *Testnet) saveKey(replica int) (*crypto.PrivateKey, error) {
