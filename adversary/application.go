@@ -72,7 +72,7 @@ func (c *config) sample(sc Scenario, f func(pbft.Application)) (err error) {
 func (c *config) closedSample(replicas int) (closed pbft.Application) {
 	var done sync.WaitGroup
 	done.Go(func() {
-		_ = c.sample(Scenario{Replicas: replicas}, func(app pbft.Application) { closed = app })
+		_ = c.sample(c.founded(Scenario{Replicas: replicas}), func(app pbft.Application) { closed = app })
 	})
 	done.Wait()
 	return closed
@@ -82,6 +82,7 @@ func (c *config) closedSample(replicas int) (closed pbft.Application) {
 func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
 	open := func(dir string) (pbft.Application, error) { return c.open(sc, dir) }
 	x := &solo.Tester{Test: t, Open: open, InDir: c.inDir, ShrinkFor: c.shrink, InitialData: c.initialData}
+	x.Level3 = sc.Genesis().Level < message.FoundingLevel
 	if c.watcher != nil {
 		x.Context, x.OnCall = c.watcher.ctx, c.watcher.Progress
 	}
@@ -89,7 +90,7 @@ func (c *config) tester(t testing.TB, sc Scenario) *solo.Tester {
 }
 
 // soloCluster describes the cluster whose genesis and members the test without a cluster uses.
-func (c *config) soloCluster() Scenario { return Scenario{Replicas: c.sizes[0]} }
+func (c *config) soloCluster() Scenario { return c.founded(Scenario{Replicas: c.sizes[0]}) }
 
 // tryConstructor fails the test if the application cannot be created for one of the cluster sizes. A simulation run
 // would report that too, but less clearly. It returns a closed instance that shows the application's type, or nil if no
@@ -98,7 +99,9 @@ func (c *config) tryConstructor(t *testing.T) (closed pbft.Application) {
 	t.Helper()
 	for i := 0; c.app != nil && i < len(c.sizes); i++ {
 		var err error
-		c.mustWatch(t, func() { err = c.sample(Scenario{Replicas: c.sizes[i]}, func(app pbft.Application) { closed = app }) })
+		c.mustWatch(t, func() {
+			err = c.sample(c.founded(Scenario{Replicas: c.sizes[i]}), func(app pbft.Application) { closed = app })
+		})
 		if err != nil {
 			t.Fatalf("the application's constructor fails: %v", err)
 		}
@@ -233,7 +236,7 @@ func (c *config) faultIn(t testing.TB, sc Scenario, failure *Failure) *solo.Faul
 	if f := c.tester(t, sc).Find(blocks, soloTime); f != nil || failure == nil || !c.concernsApplication(failure) {
 		return f
 	}
-	return c.faultOfOne(log.operations(), failure)
+	return c.faultOfOne(log.operations(), failure, max(sc.Genesis().Level, message.BudgetLevel))
 }
 
 // concernsApplication reports whether the violated invariant is about the application rather than the protocol.
@@ -251,7 +254,7 @@ const (
 
 // faultOfOne looks for the fewest operations with which a single replica violates the same invariant, without any
 // injected fault. It returns nil if the failure needs a cluster.
-func (c *config) faultOfOne(ops [][]byte, failure *Failure) *solo.Fault {
+func (c *config) faultOfOne(ops [][]byte, failure *Failure, level uint32) *solo.Fault {
 	wall := clock.System()
 	until := wall.Now().Add(c.shrink)
 	for _, interval := range []int{int(withoutRestarts), withRestarts} {
@@ -259,20 +262,20 @@ func (c *config) faultOfOne(ops [][]byte, failure *Failure) *solo.Fault {
 			if len(ops) == 0 || wall.Now().After(until) {
 				return false
 			}
-			_, f := c.playOne(ops, interval)
+			_, f := c.playOne(ops, interval, level)
 			return f != nil && f.Oracle == failure.Oracle
 		}
 		if !fails(ops) {
 			continue
 		}
 		least := shrink.Reduce(ops, fails)
-		log, f := c.playOne(least, interval)
+		log, f := c.playOne(least, interval, level)
 		if f == nil || f.Oracle != failure.Oracle {
 			return nil // the steps do not reproduce the failure reliably
 		}
 		fault := &solo.Fault{What: fmt.Sprintf("%s: %s", f.Oracle, f.What)}
 		if interval == withRestarts {
-			if _, without := c.playOne(least, int(withoutRestarts)); without == nil {
+			if _, without := c.playOne(least, int(withoutRestarts), level); without == nil {
 				fault.Text = "where to look\n     Restore and Snapshot: the same operations pass if the replica does not use snapshots.\n\n"
 			}
 		}
@@ -284,9 +287,9 @@ func (c *config) faultOfOne(ops [][]byte, failure *Failure) *solo.Fault {
 }
 
 // playOne executes operations on a cluster of one replica, each in its own block.
-func (c *config) playOne(ops [][]byte, interval int) (*chronicle, *Failure) {
+func (c *config) playOne(ops [][]byte, interval int, level uint32) (*chronicle, *Failure) {
 	log, next := &chronicle{}, 0
-	r := c.play(Scenario{Replicas: 1, Clients: 1, Ahead: 1, OpsBlock: 1, Decisions: len(ops) + 1, Interval: interval},
+	r := c.play(Scenario{Replicas: 1, Clients: 1, Ahead: 1, OpsBlock: 1, Decisions: len(ops) + 1, Interval: interval, Levels: sim.Levels{First: level}},
 		sim.WithInvariant(log), sim.WithMemberWorkload(nil), sim.WithWorkload(func(Source) []byte {
 			next++
 			return ops[min(next, len(ops))-1]

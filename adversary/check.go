@@ -94,8 +94,9 @@ func (f *Finding) Shrink() *Finding {
 // timeline of the smallest failing scenario found.
 //
 // Unless the test is parallel, step 1 briefly changes the time zone and the locale of the process. For an application
-// on package state, Check also logs the share of refusals, and warns if nothing succeeds, the digest never changes, or
-// the rules adopt no edition. Package state/statetest tests such rules faster and more thoroughly.
+// on package state, Check also logs the share of refusals, and warns if nothing succeeds or the digest never changes. It
+// fails if a version would write the initial state again. The state begins in edition 3; see [Level3]. Package
+// state/statetest tests such rules faster and more thoroughly.
 //
 // Step 1 moves one instance's clock from the year 2000 to the real time and to the year 2201, so use certificates that are
 // valid when the test runs. It notices a nondeterministic charge only if that changes which operations are postponed.
@@ -201,13 +202,15 @@ func (c *config) play(sc Scenario, more ...sim.Option) *Result {
 }
 
 // Run runs one scenario and fails the test if an invariant is violated. It logs the faults in the scenario that can
-// never occur. It omits the first two steps of [Check], and saves no file.
+// never occur. It omits the first two steps of [Check], and saves no file. Unless sc names a feature level, an application
+// runs at that of a new cluster; see [Level3].
 func Run(t testing.TB, sc Scenario, opts ...Option) *Result {
 	t.Helper()
 	for _, i := range sc.Idle() {
 		t.Log(i)
 	}
-	return newConfig(opts).run(t, sc)
+	c := newConfig(opts)
+	return c.run(t, c.founded(sc))
 }
 
 func (c *config) run(t testing.TB, sc Scenario) *Result {
@@ -294,6 +297,7 @@ func (c *config) options(replicas int) sim.Options {
 		o.Without = append(o.Without, "source") // it brings its own behaviours
 	}
 	if c.app == nil {
+		o.Foundings = c.foundings(nil)
 		return o
 	}
 	o.Without = append(o.Without, engineOnly...)
@@ -301,6 +305,7 @@ func (c *config) options(replicas int) sim.Options {
 		o.Without = append(o.Without, "swap")
 	}
 	app := c.closedSample(replicas)
+	o.Foundings = c.foundings(app)
 	_, o.Durable = app.(pbft.Durable)
 	if !hasSnapshots(app) {
 		o.Without = append(o.Without, "keep")

@@ -31,6 +31,8 @@ type config struct {
 	own        bool                     // a scenario can only be replayed with the test's code
 
 	initialData string
+	level3      bool // see Level3
+	bothLevels  bool // Upgrade also needs clusters below message.FoundingLevel
 
 	watcher *watcher // nil until watch is called
 	dirs    sync.Map // that ForDir's function has been given

@@ -1,6 +1,7 @@
 package adversary
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -27,6 +28,33 @@ func InitialData(data string) Option {
 	}
 }
 
+// Level3 tests a deployed service whose genesis has feature level 3 or lower, so that package state begins in edition 0.
+// By default it begins in edition 3, as in a new cluster (docs/editions.md). A scenario that names its level keeps it.
+func Level3() Option { return func(c *config) { c.level3 = true } }
+
+// level returns the feature level of the tests without a cluster.
+func (c *config) level() uint32 { return storeprobe.Level(c.level3) }
+
+// founded returns a scenario with the level of the options, unless it names its own or runs the default application.
+func (c *config) founded(sc Scenario) Scenario {
+	if c.app != nil && sc.Levels == (sim.Levels{}) {
+		sc.Levels.First = c.level()
+	}
+	return sc
+}
+
+// foundings returns the levels at which the simulated clusters of an application may begin. Rules for a new cluster need not
+// work in edition 0.
+func (c *config) foundings(app pbft.Application) sim.Foundings {
+	switch {
+	case c.level3:
+		return sim.OlderClusters
+	case storeprobe.Of(app) != nil && !c.bothLevels:
+		return sim.NewClusters
+	}
+	return sim.AllClusters
+}
+
 // open returns an instance for the cluster of a scenario.
 func (c *config) open(sc Scenario, dir string) (pbft.Application, error) {
 	g := sc.Genesis()
@@ -38,7 +66,7 @@ func (c *config) open(sc Scenario, dir string) (pbft.Application, error) {
 func (c *config) reportWork(t *testing.T) (warn func()) {
 	t.Helper()
 	var work *refusals.Summary
-	var failure error
+	var failure, reset error
 	var edition string
 	c.mustWatch(t, func() {
 		catch(func() { // the other steps of the check report a failure
@@ -46,12 +74,14 @@ func (c *config) reportWork(t *testing.T) (warn func()) {
 				if session.ProgramOf(app).Oldest == 0 { // otherwise the state lacks what older versions have written
 					storeprobe.OnFailedMigration(app, func(err error) { failure = err })
 				}
-				work = c.measureWork(app)
-				edition = storeprobe.Of(app).EditionWarning(c.initialData)
+				work, reset = c.measureWork(app)
+				if c.level3 {
+					edition = storeprobe.Of(app).EditionWarning(c.initialData)
+				}
 			})
 		})
 	})
-	if failure != nil {
+	if failure = cmp.Or(failure, reset); failure != nil {
 		t.Fatalf("%v\nPackage state/statetest finds the fewest operations that cause this.", failure)
 	}
 	if work != nil {
@@ -74,24 +104,45 @@ func (c *config) reportWork(t *testing.T) (warn func()) {
 	}
 }
 
-// measureWork executes the workload on a new store, in each of its versions.
-func (c *config) measureWork(app pbft.Application) *refusals.Summary {
+// measureWork executes the workload on a new store, in each of its versions. It returns an error for a version that would
+// write the initial state again.
+func (c *config) measureWork(app pbft.Application) (*refusals.Summary, error) {
 	var results refusals.Counter
 	changed := false
+	store := storeprobe.Of(app)
 	program := session.ProgramOf(app)
 	ops := slices.Concat(c.draw(sim.Seed(1), soloRounds*soloBlocks)...)
-	for i, op := range ops {
-		c.watcher.Progress()
-		s := step{op: op, version: program.Oldest + uint32(uint64(i)*(uint64(program.Newest-program.Oldest)+1)/uint64(len(ops)))}
+	s := step{version: program.Oldest, level: c.level()}
+	blocks := 0
+	submit := func() (postponed bool) {
 		// Migrations and readings change the digest too, so they get a block of their own.
-		b := s.block(2*i, c.initialData)
-		b.Ops = storeprobe.Readings(storeprobe.Of(app), op.Members, storeprobe.Start)
+		b := s.block(blocks, c.initialData)
+		b.Ops = storeprobe.Readings(store, s.op.Members, storeprobe.Start)
 		app.Execute(b)
 		before := app.Digest()
-		results.Add(app.Execute(s.block(2*i+1, c.initialData))[0])
-		changed = changed || app.Digest() != before
+		out, postponed := storeprobe.Lend(s.block(blocks+1, c.initialData), nil, app.Execute)
+		blocks += 2
+		if !postponed {
+			results.Add(out[0])
+			changed = changed || app.Digest() != before
+		}
+		return postponed
 	}
-	return results.Summary(changed)
+	for i, op := range ops {
+		c.watcher.Progress()
+		version := program.Oldest + uint32(uint64(i)*(uint64(program.Newest-program.Oldest)+1)/uint64(len(ops)))
+		if version != s.version {
+			if err := store.CheckReset(c.initialData, version); err != nil {
+				return nil, fmt.Errorf("replicas would not offer version %d: %w (%s)", version, err, storeprobe.Locate(store.Function("Migrate")))
+			}
+		}
+		s.version = version
+		s.op = op
+		if postponed := submit(); postponed { // it has waited for the time
+			submit()
+		}
+	}
+	return results.Summary(changed), nil
 }
 
 // survivingPanics returns a constructor whose stores treat a panic as they do in a replica. It is for a deployed release,

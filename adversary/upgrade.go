@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,11 +30,13 @@ import (
 // once. Some replicas also roll back. The [Workload] should include the operations that the new version adds.
 //
 // Upgrade opens many instances. For rules on package state, statetest.Upgrade is much faster. Both treat a panic
-// that the current release survives as state.ErrPanic.
+// that the current release survives as state.ErrPanic. If either release calls Tx.AdoptEdition, both also test clusters
+// below feature level 4, because only those show that the call was dropped, added or moved.
 func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) {
 	t.Helper()
 	r := releases{survivingPanics(begin), next}
 	c := newConfig(append(opts[:len(opts):len(opts)], r.option()))
+	c.mustWatch(t, func() { c.bothLevels = c.adoptsEdition(r.old) || c.adoptsEdition(r.next) })
 	if os.Getenv(seedVariable) == "" && !child.Running() {
 		var err error
 		c.mustWatch(t, func() { err = r.compare(c) })
@@ -49,6 +52,25 @@ func Upgrade(t *testing.T, begin, next func() pbft.Application, opts ...Option) 
 		}
 	})
 	c.check(t)
+}
+
+func (c *config) adoptsEdition(begin func() pbft.Application) bool {
+	app := begin()
+	defer closeApp(app)
+	return storeprobe.AdoptsEdition(app, c.initialData)
+}
+
+// comparedLevels returns the feature level of each round of the comparison, because rules may depend on it.
+func (c *config) comparedLevels(app pbft.Application) []uint32 {
+	older := []uint32{3, 2, 1, 0}
+	switch c.foundings(app) {
+	case sim.NewClusters:
+		return slices.Repeat([]uint32{message.FoundingLevel}, soloRounds)
+	case sim.OlderClusters:
+		return older
+	default:
+		return append(older, message.FoundingLevel)
+	}
 }
 
 // releases are the constructors of an application's current and next release.
@@ -73,6 +95,7 @@ type step struct {
 	level   uint32
 	change  bool // before the block, the second replica switches programs through a snapshot
 	pause   bool // in place of the operation, the members read their clocks at the next deadline
+	waited  bool // the operation has been postponed for the time
 	op      solo.Op
 }
 
@@ -88,18 +111,18 @@ func (r releases) compare(c *config) error {
 			was, is, was.Newest)
 	}
 	snapshots := hasSnapshots(old) && hasSnapshots(next)
-	for seed := range uint64(soloRounds) {
+	for seed, level := range c.comparedLevels(old) {
 		var steps []step
-		blocks := c.draw(sim.Seed(seed+1), soloBlocks)
+		blocks := c.draw(sim.Seed(uint64(seed)+1), soloBlocks)
 		for i, ops := range blocks {
 			version := uint32(uint64(i) * (uint64(was.Newest) + 1) / uint64(len(blocks)))
 			for k, op := range ops {
-				steps = append(steps, step{version: version, change: snapshots && k == 0 && seed > 0 && i%(4*int(seed)) == 1, op: op})
+				steps = append(steps, step{version: version, change: snapshots && k == 0 && seed > 0 && i%(4*seed) == 1, op: op})
 			}
 		}
 		steps = withPauses(old, steps)
 		for i := range steps {
-			steps[i].level = message.BudgetLevel - uint32(seed)%(message.BudgetLevel+1) // rules may depend on the level
+			steps[i].level = level
 		}
 		differs := func(steps []step) bool {
 			c.watcher.Progress()
@@ -120,17 +143,15 @@ func (r releases) compare(c *config) error {
 func (r releases) play(steps []step, oldest uint32, initialData string) error {
 	programs := [2]func() pbft.Application{r.old, r.next}
 	names := [2]string{"the old program", "the new program"}
-	at := 0 // which program the second replica runs
-	if oldest == 0 {
-		at = 1
-	}
+	at := 1 - int(min(oldest, 1)) // which program the second replica runs; the new one only if it supports version 0
 	one := r.old()
 	defer closeApp(one)
 	other := programs[at]()
 	defer func() { closeApp(other) }()
 	var log strings.Builder
 	now := storeprobe.Start
-	for i, s := range steps {
+	for i := 0; i < len(steps); i++ {
+		s := steps[i]
 		if s.change && (at == 1 || s.version >= oldest && (i == 0 || steps[i-1].version >= oldest)) {
 			at = 1 - at
 			previous := other
@@ -140,15 +161,16 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 			}
 			fmt.Fprintf(&log, "     %s restores a snapshot of the other one\n", names[at])
 		}
-		blocks := [2]*pbft.Block{s.block(i, initialData), s.block(i, initialData)}
+		block := s.block(i, initialData) // each program gets a copy
 		if s.pause {
 			now = storeprobe.ToDeadline(storeprobe.Of(one), now)
-			for _, b := range blocks {
-				b.Ops = storeprobe.Readings(storeprobe.Of(one), s.op.Members, now)
-			}
+			block.Ops = storeprobe.Readings(storeprobe.Of(one), s.op.Members, now)
 		}
-		a, chargedA := executeCharging(one, blocks[0])
-		b, chargedB := executeCharging(other, blocks[1])
+		a, chargedA, postponed := executeCharging(one, block)
+		b, chargedB, _ := executeCharging(other, block)
+		if postponed && !s.waited && storeprobe.Of(one) != nil {
+			steps = slices.Concat(steps[:i+1], s.afterReadings(), steps[i+1:])
+		}
 		switch {
 		case s.pause:
 			fmt.Fprintf(&log, "%3d. version %d: the members read their clocks at %v", i+1, s.version, now)
@@ -172,20 +194,21 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 			log.WriteByte('\n')
 			continue
 		}
-		return fmt.Errorf("the new program gives %s than the old one in a block of version %d, which both support\n\nsteps to reproduce\n%s%s",
-			what, s.version, strings.TrimRight(log.String(), "\n"), cmp.Or(details, storeDifferences(one, other)))
+		return fmt.Errorf("the new program gives %s than the old one in a block of version %d, which both support\n\nsteps to reproduce, at feature level %d\n%s%s",
+			what, s.version, s.level, strings.TrimRight(log.String(), "\n"), cmp.Or(details, storeDifferences(one, other)))
 	}
 	return nil
 }
 
 // executeCharging executes a block of one operation, and also describes what the application has charged. On package
 // state, that includes the writes of each deadline and migration.
-func executeCharging(app pbft.Application, b *pbft.Block) (results [][]byte, charged string) {
+func executeCharging(app pbft.Application, b *pbft.Block) (results [][]byte, charged string, postponed bool) {
 	var written, returned int
-	exec.FilterCharges(b, func(_, w, r int) (int, int) {
-		written, returned = written+max(w, 0), returned+max(r, 0)
+	count := func(_, w, r int) (int, int) {
+		written += max(w, 0)
+		returned += max(r, 0)
 		return w, r
-	})
+	}
 	var calls strings.Builder
 	if store := storeprobe.Of(app); store != nil {
 		store.OnCharge(func(c storeprobe.Charge) {
@@ -194,8 +217,19 @@ func executeCharging(app pbft.Application, b *pbft.Block) (results [][]byte, cha
 			}
 		})
 	}
-	results = app.Execute(b)
-	return results, fmt.Sprintf("%d bytes written and %d returned%s", written, returned, &calls)
+	results, postponed = storeprobe.Lend(b, nil, func(lent *pbft.Block) [][]byte {
+		exec.FilterCharges(lent, count)
+		return app.Execute(lent)
+	})
+	return results, fmt.Sprintf("%d bytes written and %d returned%s", written, returned, &calls), postponed
+}
+
+// afterReadings returns the steps that follow one whose operation waits for the time.
+func (s *step) afterReadings() []step {
+	return []step{
+		{version: s.version, level: s.level, op: s.op, pause: true},
+		{version: s.version, level: s.level, op: s.op, waited: true},
+	}
 }
 
 // handOver restores a snapshot of from into to, and closes from.

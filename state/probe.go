@@ -60,6 +60,15 @@ func (s extended) TryInitialData(data string, level uint32) (err error) {
 	return nil
 }
 
+// CheckReset implements storeprobe.Store.
+func (s extended) CheckReset(initialData string, version uint32) (err error) {
+	s.view(func(v *View) {
+		x := &execution{View: *v, block: &pbft.Block{Seq: s.db.Seq() + 1, Version: version, InitialData: initialData}}
+		err = x.checkReset()
+	})
+	return err
+}
+
 // Entries implements storeprobe.Store.
 func (s extended) Entries() map[string][]byte {
 	entries := make(map[string][]byte)

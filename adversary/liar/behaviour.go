@@ -26,7 +26,7 @@ type Behaviour struct {
 
 // All returns all built-in behaviours.
 func All() []Behaviour {
-	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Watching, Levels, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, forgers, Directed)
+	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Watching, Levels, founding, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, forgers, Directed)
 }
 
 // Find returns the behaviour with this name, or nil.

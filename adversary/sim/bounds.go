@@ -65,7 +65,7 @@ var bounds = configfile.Rules{
 	"crashes.replica": {Needed: true, Unless: "all"}, "crashes.at": instant, "crashes.effect": count, "crashes.step": count, "crashes.down": instant,
 	"pauses.replica": configfile.Need, "pauses.from": instant, "pauses.to": instant,
 	"disks.replica": configfile.Need, "disks.fault": configfile.Need, "disks.from": instant, "disks.to": instant, "disks.by": moment,
-	"levels.period": configfile.Bounds(0, time.Minute), "levels.first": configfile.Bounds(0, int64(message.NewestLevel())),
+	"levels.period": configfile.Bounds(0, time.Minute), "levels.first": configfile.Bounds(0, message.FoundingLevel),
 	"floods.keys": configfile.Bounds(1, 100_000).And(configfile.Need), "floods.every": configfile.Bounds(clock.Microsecond, time.Minute).And(configfile.Need),
 	"floods.from": instant, "floods.to": instant, "floods.bytes": count, "pool": configfile.Bounds(0, 1<<30),
 	"joiners": configfile.Bounds(0, 100), "changes.voters": configfile.Need, "changes.at": instant, "changes.late": instant, "crashes.epoch": count,

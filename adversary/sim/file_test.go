@@ -83,7 +83,7 @@ func TestScenarioWithIgnoredKeys(t *testing.T) {
 	require.EqualValues(t, message.NewestLevel(), r.Marks["next feature level"])
 }
 
-// Only a file without the table levels begins at the level of a new cluster. Writing a scenario keeps its level.
+// A file without the table levels begins at level 3. Writing a scenario keeps its level.
 func TestLevelOfAFile(t *testing.T) {
 	for text, want := range map[string]uint32{
 		"seed = 1\n":                     message.NewestLevel(),
@@ -92,6 +92,7 @@ func TestLevelOfAFile(t *testing.T) {
 		"levels.first = 0\n":             0,
 		"levels = { period = \"2s\" }\n": 0,
 		"levels = { first = 2 }\n":       2,
+		"levels = { first = 4 }\n":       4,
 	} {
 		sc, err := sim.ParseScenario([]byte(text))
 		require.NoError(t, err, text)

@@ -29,6 +29,8 @@ type Options struct {
 	// Durable says that the application stores its state. A replica then executes some blocks before it falls behind, so
 	// that it restores a snapshot over a state that is not empty.
 	Durable bool
+	// Foundings limits the feature level of the genesis.
+	Foundings Foundings
 }
 
 // Validate returns an error if Replicas or Decisions is out of range, if a list of faults contains an unknown name, or
@@ -44,7 +46,7 @@ func (o *Options) Validate() error {
 // unavailable, and the network is synchronous after Heal.
 //
 // Each seed draws its own subset of all faults, features, goals and behaviours. Most clusters are small and begin at
-// the newest feature level, and most have a healthy network, in which Byzantine replicas get further. With a Source
+// feature level 3 or 4, and most have a healthy network, in which Byzantine replicas get further. With a Source
 // from [Seed], each kind of fault draws from its own stream, so removing one kind leaves the rest of the scenario
 // nearly unchanged. Another version of this package may draw another scenario from the same seed.
 func Generate(src Source, o Options) Scenario { return generate(src, o).s }
@@ -59,6 +61,8 @@ func generate(src Source, o Options) *gen {
 	g.src = split(src, 19)
 	g.drawLevels()
 	g.planTasks()
+	g.src = split(src, 48)
+	g.drawFounding()
 	g.chooseFailing(split(src, 12))
 
 	for i := range toleratedFaults {
@@ -82,6 +86,8 @@ func generate(src Source, o Options) *gen {
 	g.disturbCatchUp()
 	g.src = split(src, 45)
 	g.finish()
+	g.src = split(src, 49)
+	g.attackLevel4()
 	return g
 }
 

@@ -47,6 +47,9 @@ func (h *host) noteSupport(v message.Verified) {
 // (F2), and end a period only after the period has lasted (X11).
 func (o *oracle) onStatement(h *host, r *message.Request) {
 	s, ok := r.Statement()
+	if ok && s.Kind != message.StatementTick && s.Level >= message.FoundingLevel {
+		o.w.fail("F1", fmt.Sprintf("replica %d supports a rise to level %d", h.at, s.Level))
+	}
 	if ok && s.Kind == message.StatementConfirms {
 		o.confirmed[confirmation{h.id, s.Level}] = true
 	}
@@ -76,6 +79,9 @@ func (o *oracle) onStatement(h *host, r *message.Request) {
 // onLevel checks that a quorum has confirmed a level that begins (F2). A faulty replica may have confirmed anything.
 func (o *oracle) onLevel(seq message.Seq, level uint32) {
 	o.w.Sometimes(levelRisen, true)
+	if level >= message.FoundingLevel {
+		o.w.fail("F1", fmt.Sprintf("the cluster rises to level %d in block %d, although only a genesis may name that level", level, seq))
+	}
 	e := o.epochAt(seq)
 	power := e.powerIf(func(r int) bool {
 		return o.w.hosts[r].faulty || o.confirmed[confirmation{message.ReplicaID(r), level}]
@@ -98,6 +104,9 @@ func (o *oracle) onBlockLogged(h *host, r *core.Record) {
 	for i := range list {
 		if q := &list[i]; q.Type == message.RequestLevel {
 			o.levelLogged = true
+			if q.Awaited >= message.FoundingLevel {
+				o.w.fail("F1", fmt.Sprintf("replica %d accepts block %d, which requests level %d", h.at, seq, q.Awaited))
+			}
 			if q.Number < uint64(seq) {
 				o.w.fail("F3", fmt.Sprintf("replica %d accepts block %d, whose level request has expired after block %d", h.at, seq, q.Number))
 			}

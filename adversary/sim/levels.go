@@ -9,8 +9,8 @@ import (
 )
 
 // Levels sets the feature level at which a cluster begins, and the period of its session table (spec F1, X11). With the
-// zero value, or in a file without this table, the cluster begins at the level of a new one. Otherwise it begins at
-// First, even if that is 0, and rises to the newest level during the run.
+// zero value, or in a file without this table, the cluster begins at level 3. Otherwise it begins at First, even if that is
+// 0. From a lower level it rises to level 3 during the run. A new cluster has level 4, to which none rises.
 type Levels struct {
 	Period clock.Duration `toml:"period,omitempty,omitzero"` // minimum length of a period of the session table; default 1 s
 	First  uint32         `toml:"first,omitempty,omitzero"`  // feature level of the genesis; 0 if this table omits it
@@ -71,20 +71,49 @@ func (c *simClient) chooseForm(r *message.Request) {
 
 // awaitsLevel reports whether the next level has yet to begin although a quorum of correct voters runs (F3).
 func (w *World) awaitsLevel() bool {
-	if w.oracle.sessions.level == message.NewestLevel() {
+	if w.oracle.sessions.level >= message.NewestLevel() {
 		return false
 	}
 	e := w.oracle.epochs[w.operator.epochs.Epoch()]
 	return e.powerIf(func(r int) bool { return w.hosts[r].available() }) >= e.quorum()
 }
 
-// drawLevels lets the cluster begin at the level of a new one, unless the run has the kind "rise". Most of those runs
-// begin at level 0, and so pass through all levels.
+// Foundings limits the feature levels at which generated clusters begin.
+type Foundings int
+
+// The values of Options.Foundings.
+const (
+	AllClusters   Foundings = iota // any level
+	NewClusters                    // only message.FoundingLevel, even in a run with the kind "rise"
+	OlderClusters                  // only the lower levels
+)
+
+// drawLevels lets the cluster begin at level 3 or 4, unless the run has the kind "rise". Most of those runs begin at level
+// 0, and so pass through all levels up to 3.
 func (g *gen) drawLevels() {
 	l := &g.s.Levels
 	l.Period = clock.Duration(100+g.draw("period", 900)) * clock.Millisecond
 	l.First = message.NewestLevel()
 	if g.has["rise"] {
 		l.First = oneOf(g.src, "first", 0, uint32(g.draw("level", uint64(l.First))))
+	}
+}
+
+// drawFounding makes half of the clusters that would begin at level 3 new ones. The engine treats both levels alike, except
+// that only the lower one could be made to rise.
+func (g *gen) drawFounding() {
+	l := &g.s.Levels
+	drawn := g.o.Foundings == AllClusters && l.First == message.NewestLevel() && chance(g.src, "new", 50)
+	if drawn || g.o.Foundings == NewClusters {
+		l.First = message.FoundingLevel
+	}
+}
+
+// attackLevel4 has a few Byzantine replicas without a goal also try to raise an older cluster to message.FoundingLevel.
+func (g *gen) attackLevel4() {
+	s := &g.s
+	free := len(s.Byzantine) > 0 && g.goal == nil && len(g.o.Behaviours) == 0
+	if free && s.Levels.First < message.FoundingLevel && chance(g.src, "level-4", 8) {
+		s.Byzantine[0].Behaviour = "compose(" + s.Byzantine[0].Behaviour + ",level-4)"
 	}
 }

@@ -1,6 +1,8 @@
 package sim_test
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,5 +29,36 @@ func TestQuorumRaisesTheLevel(t *testing.T) {
 
 		require.Nil(t, r.Failure, "from level %d", first)
 		require.EqualValues(t, message.NewestLevel()-first, r.Marks["next feature level"], "from level %d", first)
+	}
+}
+
+// A Byzantine primary or backup cannot raise a cluster to level 4, and a cluster that begins there stays (spec F1).
+func TestNoClusterRisesToLevel4(t *testing.T) {
+	for first, rises := range map[uint32]int{2: 1, 3: 0, 4: 0} {
+		for replica := range 2 {
+			requests := 0
+			count := sim.WithTrace(func(e sim.Event) {
+				if m, ok := e.Msg.(*message.Requests); ok && m.List[0].Type == message.RequestLevel && m.List[0].Awaited == message.FoundingLevel {
+					requests++
+				}
+			})
+
+			r := sim.Play(sim.Scenario{Levels: sim.Levels{First: first}, Byzantine: []sim.Liar{{Replica: replica, Behaviour: "level-4"}}}, count)
+
+			require.Nil(t, r.Failure, "from level %d", first)
+			require.EqualValues(t, rises, r.Marks["next feature level"], "from level %d", first)
+			require.Positive(t, requests, "from level %d", first)
+		}
+	}
+}
+
+func TestFoundingsLimitTheLevel(t *testing.T) {
+	for foundings, want := range map[sim.Foundings][]uint32{sim.AllClusters: {0, 1, 2, 3, 4}, sim.OlderClusters: {0, 1, 2, 3}, sim.NewClusters: {4}} {
+		drawn := make(map[uint32]bool)
+		for seed := range uint64(300) {
+			drawn[sim.Generate(sim.Seed(seed), sim.Options{Foundings: foundings}).Genesis().Level] = true
+		}
+
+		require.Equal(t, want, slices.Sorted(maps.Keys(drawn)))
 	}
 }

@@ -68,7 +68,7 @@ const (
 	localSnapshot       = "local snapshot saved"
 	snapshotReplaced    = "lost snapshot replaced"
 	fillerExecuted      = "filler block executed"
-	newestLevelFirst    = "begun at the newest feature level"
+	foundingLevelFirst  = "begun at feature level 4"
 	levelRisen          = "next feature level"
 	tableFull           = "opening refused by a full session table"
 	idleEvicted         = "idle session evicted"
@@ -135,7 +135,7 @@ func Expected() []string {
 		viewEntered, viewInherited, viewDecided, viewLost, missedWindow, evidenceKept, termEnded, termEndedInFlight, termOverstayed, primaryNeglects, sourceHeld,
 		string(LostSync), string(StaleRead), string(OldImage), string(Rot), string(Misdirected), string(SyncError), string(Full), string(Slow),
 		string(LostBlocks), changeWithheld, stateResumed, frozenWrittenLater, requestRejected,
-		newestLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,
+		foundingLevelFirst, levelRisen, tableFull, idleEvicted, versionRisen, programReplaced, mistakeStopped, applicationMended,
 		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
 		partLost, partRepeated, partOnNarrowLink, viewDuringDownload, epochDuringDownload, downloaderRestarted, sourceRestarted, sourceCompacted,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
@@ -188,7 +188,7 @@ func (t *Tally) Unreached() (out []string) {
 
 // milestones are the states that Reached reports.
 var milestones = []struct{ mark, text string }{
-	{newestLevelFirst, "a start at the newest feature level"},
+	{foundingLevelFirst, "a start at feature level 4"},
 	{levelRisen, "a rise of the feature level"},
 	{viewEntered, "a view change"},
 	{restarted, "a restart"},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto/cryptotest"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -61,23 +62,26 @@ type memberLoad struct {
 type memberRequest struct {
 	key  requestKey
 	life int // of the process that submitted it
+	at   clock.Duration
 }
 
 // submitMemberRequests is called whenever a client submits a request, so that the members' load follows that of the
 // clients. Members without a session open one, and one member that has a session submits an operation. Members also
-// submit the readings that a store needs.
+// submit the readings that a store needs. While operations wait for those, all correct voters do so, and they retry.
 func (w *World) submitMemberRequests() {
 	m := &w.members
 	timed := slices.ContainsFunc(w.hosts, func(h *host) bool { return h.timedStore() != nil })
-	if m.draw == nil && !timed || w.sc.Sessions > 0 {
+	awaited := timed && w.awaitsReadings()
+	if m.draw == nil && !timed || w.sc.Sessions > 0 && !awaited {
 		return
 	}
 	if m.last == nil {
 		m.last = map[int]memberRequest{}
 	}
 	turn := int(m.src.Draw("member", uint64(w.sc.founders())))
-	for i, h := range w.hosts[:w.sc.founders()] {
-		if h.faulty || h.core == nil {
+	for i, h := range w.hosts {
+		takesPart := i < w.sc.founders() || awaited && w.votes(h)
+		if h.faulty || h.core == nil || !takesPart {
 			continue
 		}
 		r := message.Request{Type: message.RequestOpen, Client: h.signer.Public()}
@@ -86,16 +90,25 @@ func (w *World) submitMemberRequests() {
 			r = message.Request{Client: r.Client, Session: sessions[k].id}
 		}
 		last, sent := m.last[i]
-		if _, ordered := w.oracle.orderedAt[last.key]; sent && !ordered && last.life == h.life && last.key.session == r.Session {
+		_, ordered := w.oracle.orderedAt[last.key]
+		overdue := awaited && w.elapsed()-last.at > clock.Second
+		if sent && !ordered && !overdue && last.life == h.life && last.key.session == r.Session {
 			continue // still in flight
 		}
 		if r.Type != message.RequestOpen {
 			r.Op = h.dueReading()
 		}
-		if r.Type == message.RequestOpen || r.Op != nil || i == turn && m.draw != nil && w.drawMemberOperation(i, &r) {
+		mayDraw := i == turn && m.draw != nil && w.sc.Sessions == 0
+		if r.Type == message.RequestOpen || r.Op != nil || mayDraw && w.drawMemberOperation(i, &r) {
 			w.submitMemberRequest(h, &r)
 		}
 	}
+}
+
+// votes reports whether a replica is a voter of the newest epoch.
+func (w *World) votes(h *host) bool {
+	i := w.Members().Index(h.id)
+	return i >= 0 && w.Members().At(i).Power > 0
 }
 
 // drawMemberOperation puts an operation into r and reports whether there is one.
@@ -117,6 +130,6 @@ func (w *World) submitMemberRequest(h *host, r *message.Request) {
 		r.Awaited = r.Number
 	}
 	w.issue(h.signer, r)
-	m.last[h.at] = memberRequest{keyOf(r), h.life}
+	m.last[h.at] = memberRequest{keyOf(r), h.life, w.elapsed()}
 	h.submit(&message.Requests{List: []message.Request{*r}})
 }

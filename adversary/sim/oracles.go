@@ -36,7 +36,7 @@ var oracles = []Oracle{
 	{"C6", "no snapshot from an earlier recovery generation is offered or downloaded", "at each offer and download"},
 	{"C7", "a replica ignores block 1 only if its program lacks version 0, downloads only a snapshot that a checkpoint certificate or its operator confirms, first asks about all offers and prefers one that f+1 members make, stores only parts that match it, asks its operator only in a new recovery generation, and accuses a peer only of a wrong chunk", "for each download and chunk"},
 	{"C8", "a replica offers only snapshots that it has, and under a correct primary it replaces a lost snapshot, even in an idle cluster", "at each offer and at the end"},
-	{"F1", "the feature level rises at the first request to raise it", "after each execution"},
+	{"F1", "the feature level rises at the first request to raise it, and never to level 4", "at each statement, when a block is written, and after each execution"},
 	{"F2", "a replica confirms a feature level only while it hears enough support, and a level begins only after a quorum has confirmed it", "at each confirmation and when the level rises"},
 	{"F3", "no replica proposes or accepts an expired level request, and a level that a correct quorum supports begins within a bounded number of timeouts", "when a block is written, and regularly in runs with a stalling primary"},
 	{"F5", "no replica proposes or accepts a request whose feature level has not begun", "when a block is written and after each execution"},

@@ -64,6 +64,9 @@ func (c *simClient) onPostponed(request *caller.Call) {
 	w.Sometimes(bundleDivided, request.Executed() > 0)
 	w.Sometimes(postponedForgotten, c.reply.Code == message.ReplyPostponed && p.Forgotten)
 
+	if w.awaitsReadings() {
+		w.submitMemberRequests()
+	}
 	x.postponed = true
 	for _, waiting := range c.open { // the client holds them all back, which is no delay of the cluster
 		waiting.at = w.elapsed()

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 )
 
@@ -54,5 +56,17 @@ func (h *host) dueReading() []byte {
 		m.clock = storeprobe.ToDeadline(s, m.clock)
 	}
 	now := uint64(m.clock.UnixNano())
-	return s.ReadingDue(h.signer.Public(), h.w.Members(), now, now)
+	due := s.ReadingDue(h.signer.Public(), h.w.Members(), now, now)
+	if due == nil && s.Edition() >= 3 && s.Agenda().Requests(h.signer.Public(), now) { // the rules need not have used the time
+		return []byte(readings.Request)
+	}
+	return due
+}
+
+// awaitsReadings reports whether a correct store has postponed an operation until a quorum has read its clocks (spec X14).
+func (w *World) awaitsReadings() bool {
+	return slices.ContainsFunc(w.hosts, func(h *host) bool {
+		s := h.timedStore()
+		return s != nil && len(s.Agenda().Waiting) > 0
+	})
 }

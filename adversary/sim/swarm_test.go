@@ -159,13 +159,18 @@ func TestSharesOfRuns(t *testing.T) {
 		g := generate(Seed(seed), Options{})
 		sc := &g.s
 		add("small", sc.Replicas <= 5 && len(sc.Changes) <= 3 && sc.Clients <= 6 && sc.Bundle <= 16)
-		add("newest", sc.Levels.First == message.NewestLevel())
+		add("newest", sc.Levels.First >= message.NewestLevel())
+		add("level 3", sc.Levels.First == message.BudgetLevel)
+		add("level 4", sc.Levels.First == message.FoundingLevel)
+		add("attack on level 4", len(sc.Byzantine) > 0 && strings.Contains(sc.Byzantine[0].Behaviour, "level-4"))
 		add("healthy network", g.healthyUntilCatchUp())
 		add("Byzantine primary", slices.ContainsFunc(sc.Byzantine, func(l Liar) bool { return l.Replica == 0 }))
 		add("two faulty", sc.Replicas == 7 && sc.Joiners == 0)
 	}
 
-	for name, least := range map[string]float64{"small": 0.9, "newest": 0.6, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01} {
+	for name, least := range map[string]float64{
+		"small": 0.9, "newest": 0.6, "level 3": 0.25, "level 4": 0.25, "attack on level 4": 0.01, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01,
+	} {
 		require.Greater(t, count[name]/seeds, least, name)
 	}
 }

@@ -27,8 +27,9 @@ type actor struct {
 	buffer  []byte      // in which queries are lent
 	doing   string      // the method that was called last
 	seq     message.Seq // of the last block
-	budget  *budget     // of the current block; nil if it has none
+	budget  *budget     // refuses a charge in the current block; nil outside that trial
 
+	postponed []int // the positions of those operations in the last block
 	restarted bool
 }
 
@@ -106,9 +107,9 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 	batch := a.batch(ops)
 	out := exec.Bind(lender{a.app, a}).Execute(batch)
 	data := a.lent[before:]
-	if batch.Postponed() != nil {
-		a.budget.postponed = true
-		out = append(out, nil)
+	a.postponed = batch.Postponed()
+	for _, i := range a.postponed {
+		out = slices.Insert(out, min(i, len(out)), nil)
 	}
 	if len(out) != len(ops) {
 		panic(misuse{what: fmt.Sprintf("Execute returns %s for %s", count(len(out), "result"), count(len(ops), "operation")), rule: resultForEach})
@@ -133,8 +134,9 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 func (a *actor) batch(ops []step) exec.Batch {
 	b := exec.Batch{Point: message.Point{Seq: a.seq, Chain: sha256.Sum256(fmt.Append(nil, a.seq))}}
 	b.InitialData = a.tester.InitialData
+	b.Level = storeprobe.Level(a.tester.Level3)
 	if a.budget != nil {
-		b.Level, b.Cache = message.BudgetLevel, a.budget
+		b.Cache = a.budget
 	}
 	b.OnStore = func(store any, budgeted bool) {
 		storeprobe.FailOnPanic(store)

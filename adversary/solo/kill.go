@@ -67,7 +67,7 @@ func (x *Tester) Kill(draw func(round uint64) [][]Op, run func(dir string) ([]by
 		rounds /= 4
 	}
 	for round := range rounds {
-		blocks := draw(round)
+		blocks := s.withReadings(draw(round))
 		script := newScript(withEmptyBlocks(withoutQueries(blocks)), 0)
 		k.queries = slices.DeleteFunc(slices.Concat(blocks...), func(op Op) bool { return !op.Query })
 		k.play, k.last = &play{Tester: x, trial: &trial{cause: Killed}, history: split(script)}, 0

@@ -3,6 +3,7 @@ package solo
 import (
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -25,7 +26,7 @@ func (p *play) postponeLast(ops []step) [2][][]byte {
 	p.at = p.two
 	two := p.two.execute(p.seq, ops, false)
 	kept := len(ops)
-	if p.two.budget.postponed {
+	if p.two.budget.refused && slices.Contains(p.two.postponed, kept-1) { // one that waits for the time has an effect
 		p.tally.add(postponements)
 		kept--
 	}
@@ -37,8 +38,8 @@ func (p *play) postponeLast(ops []step) [2][][]byte {
 
 // budget refuses one charge in a block. It poses as a full reply cache, and turns that charge into a long result.
 type budget struct {
-	refuse    int // which of the last operation's charges, counted from 1; 0 means none
-	postponed bool
+	refuse  int // which of the last operation's charges, counted from 1; 0 means none
+	refused bool
 }
 
 func (*budget) ReplyRoom() int                    { return 0 }
@@ -55,6 +56,7 @@ func (b *budget) filter(ops []pbft.Op) exec.ChargeFilter {
 		if charges != b.refuse {
 			return 0, 0
 		}
+		b.refused = true
 		return 0, math.MaxInt
 	}
 }

@@ -65,6 +65,7 @@ func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
 	if scripted {
 		return s.screen(blocks)
 	}
+	blocks = s.withReadings(blocks)
 	f := s.find(trials, withoutQueries(blocks))
 	if f == nil && has[pbft.Querier](s) && slices.ContainsFunc(slices.Concat(blocks...), func(op Op) bool { return op.Query }) {
 		f = s.find(queryTrials, blocks)

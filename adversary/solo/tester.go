@@ -29,6 +29,9 @@ type Tester struct {
 	Context context.Context
 	// InitialData is passed to the application as pbft.Block.InitialData.
 	InitialData string
+	// Level3 gives the blocks feature level 3, at which package state begins in edition 0. By default they have
+	// message.FoundingLevel.
+	Level3 bool
 
 	dirs     []string  // that have not been removed yet
 	overdue  int       // consecutive blocks that have waited for the writer of a snapshot

@@ -157,6 +157,30 @@ func TestReportsOfTheAdversary(t *testing.T) {
 			},
 			`migration to version 1 fails: too old.*FAIL`,
 		},
+		"dropped edition": {
+			func(t *testing.T) { adversary.Upgrade(t, inMemory(adopting), inMemory(withoutCalls), verbs) },
+			`a different digest.*feature level 3.*FAIL`,
+		},
+		"dropped fresh time": {
+			func(t *testing.T) { adversary.Upgrade(t, inMemory(freshening), inMemory(withoutCalls), verbs) },
+			`a different digest.*feature level 4.*FAIL`,
+		},
+		"change behind the time": {
+			func(t *testing.T) {
+				adversary.Upgrade(t, inMemory(stamping(func(*state.Tx) {})), inMemory(stamping(func(tx *state.Tx) { tx.Set("new", nil) })), verbs)
+			},
+			`a different digest.*postponed.*read their clocks.*key "new".*FAIL`,
+		},
+		"reset": {
+			func(t *testing.T) { adversary.Check(t, adversary.ForApp(inMemory(founding(1, false))), verbs) },
+			`would not offer version 1.*"founder".*FAIL`,
+		},
+		"edition 0": {
+			func(t *testing.T) {
+				adversary.Check(t, adversary.ForApp(inMemory(withoutCalls)), verbs, adversary.Worlds(1), adversary.Level3())
+			},
+			`warning: the rules have edition 0.*PASS`,
+		},
 		"refusals": {
 			func(t *testing.T) { adversary.Check(t, adversary.ForApp(writing("a")), verbs, adversary.Worlds(1)) },
 			`100.0%.*"closed".*NO WORK WAS DONE.*PASS`,

@@ -39,9 +39,10 @@ type call struct {
 	charge   storeprobe.Charge
 	staleNow bool // Apply has read a View.Now that is far behind the clocks
 
-	user      string // that Apply has seen
-	edition   int    // likewise
-	postponed bool   // the store undoes the call
+	user       string // that Apply has seen
+	edition    int    // likewise
+	postponed  bool   // the store undoes the call, because the test has used up the budget
+	awaitsTime bool   // the store has undone it, because the members have not read their clocks
 
 	clock         time.Time
 	seq           message.Seq

@@ -28,9 +28,12 @@ type Test struct {
 	// "Migrate". It is not called for the initial state.
 	Transition func(function string, before, after *state.View) error
 
-	// InitialData is the genesis's initial data. If the rules adopt an edition, Migrate also gets empty and altered data,
-	// which it may refuse.
+	// InitialData is the genesis's initial data. From edition 1 on, Migrate also gets empty and altered data, which it may
+	// refuse.
 	InitialData string
+	// Level3 is for a deployed service whose genesis has feature level 3 or lower. Its state begins in edition 0. By default
+	// it begins in edition 3, as in a new cluster (docs/editions.md).
+	Level3 bool
 	// Runs is the number of runs, each of which begins with an empty state. The default is 40. Rules with Expire and
 	// a new version get half as many short runs in addition, in which deadlines are due when that version begins.
 	Runs int
@@ -52,14 +55,16 @@ type Test struct {
 	SmallState bool
 }
 
+func (test Test) genesis() genesis { return genesis{test.InitialData, storeprobe.Level(test.Level3)} }
+
 // Check fails the test with a report of the first mistake that it finds in the rules. Each run mixes the workload's
 // operations and queries with damaged copies, replays, pauses and restarts, and passes through all versions. A second
 // replica repeats it with another clock, time zone, environment and number of processors. The steps are the same each
 // time. After the runs, each JSON field of the workload is left out, and gets every JSON type and some extreme values, in
 // each version. From edition 1 on, envelopes are also postponed, and a replay must be told its first outcome.
 //
-// If the rules call Tx.RequireSignatures, Apply must refuse the payload signed.Withdrawal and keep no write. Check fails if
-// the newest version does otherwise, and logs a note for an older one.
+// Before edition 3, rules that call Tx.RequireSignatures must refuse the payload signed.Withdrawal and keep no write. Check
+// fails if the newest version does otherwise, and logs a note for an older one.
 //
 // Check calls AdmitClient, AdmitWatcher, Expect and Metrics too, but ignores what they return. A panic in Expect is a
 // warning, and any other fails the test.
@@ -70,7 +75,7 @@ type Test struct {
 //
 // The test also fails if:
 //
-//   - Migrate fails with an error other than state.ErrPastFailure, or writes an initial value again in every version;
+//   - Migrate fails with an error other than state.ErrPastFailure, or writes an initial value again without Tx.AllowReset;
 //   - Expire gives up a deadline with an error, or more than 500 deadlines run at one instant;
 //   - a deadline is computed from an old View.Now, or outlives its key (see Test.LazyDeadlines);
 //   - a call exceeds its limit on reads, or, on an enlarged state, Migrate exceeds a limit or a query reads 20,000 entries;
@@ -87,7 +92,7 @@ type Test struct {
 //     adversary.ForDir finds the other variables, because it starts new processes.
 //   - Indexes are built within a few blocks, so a deadline that the new version adds overlaps a build only if it is due
 //     immediately.
-//   - It misses a migration that only reads too much, and one that resets a key which the workload never changes.
+//   - It misses a migration that only reads too much.
 //   - It finds JSON only at the first bracket of a payload, and changes one field at a time.
 //   - It misses a deadline that acts despite a deleted key if Expire finds another key that was created together with
 //     the deadline or with the deletion.
@@ -104,6 +109,9 @@ func Check(t testing.TB, rules state.Config, test Test) {
 //
 // Where the Apply of old panics from edition 1 on, or its Expire from edition 2 on, that of next must return
 // state.ErrPanic at the same place.
+//
+// If either release calls Tx.AdoptEdition, the test runs with and without Test.Level3. That call does nothing in a new
+// cluster, so only an older one shows that it was dropped, added or moved.
 func Upgrade(t testing.TB, old, next state.Config, test Test) {
 	t.Helper()
 	validate(t, old, test.InitialData)
@@ -114,8 +122,19 @@ func Upgrade(t testing.TB, old, next state.Config, test Test) {
 	if old.Query != nil && next.Query == nil {
 		t.Fatal("the old release answers queries, but the new one has no Config.Query; set it")
 	}
+	if !test.Level3 && (adoptsEdition(old, test.InitialData) || adoptsEdition(next, test.InitialData)) {
+		t.Log("The rules call Tx.AdoptEdition, so the first test is for a genesis of level 3, and the second for a new cluster.")
+		deployed := &checker{Test: test, rules: next, old: &old}
+		deployed.Level3 = true
+		deployed.run(t)
+	}
 	c := &checker{Test: test, rules: next, old: &old}
 	c.run(t)
+}
+
+func adoptsEdition(rules state.Config, initialData string) bool {
+	store, err := rules.Open(statedb.InMemory)
+	return err == nil && storeprobe.AdoptsEdition(store, initialData) // checker.run reports the error
 }
 
 // checker is one call of Check or Upgrade.
@@ -189,11 +208,11 @@ func (c *checker) prepare() {
 	c.Runs = cmp.Or(c.Runs, defaultRuns)
 	c.Steps = cmp.Or(c.Steps, defaultSteps)
 	for i := range c.readers {
-		c.readers[i] = newReplica(c.rules, c.InitialData, expiriesInCheck)
+		c.readers[i] = newReplica(c.rules, c.genesis(), expiriesInCheck)
 	}
 	predicting := c.rules
 	predicting.Expect = c.expect
-	c.predictor = newReplica(predicting, c.InitialData, expiriesInCheck)
+	c.predictor = newReplica(predicting, c.genesis(), expiriesInCheck)
 	c.empty = c.readers[0].image()
 	c.variables = variablesOf(c.rules)
 	c.tally = tally{calls: make(map[string]int), succeeded: make(map[uint32]bool), migrations: make(map[uint32]*migration)}
@@ -207,7 +226,7 @@ func (c *checker) prepare() {
 func (c *checker) open(string) (pbft.Application, error) { return c.newMachine(), nil }
 
 func (c *checker) newMachine() *machine {
-	r := &replica{initialData: c.InitialData, expiriesMax: expiriesInCheck, clock: storeprobe.Start, logging: true, released: c.old != nil}
+	r := &replica{genesis: c.genesis(), expiriesMax: expiriesInCheck, clock: storeprobe.Start, logging: true, released: c.old != nil}
 	r.start(*c.first())
 	return &machine{checker: c, main: r}
 }

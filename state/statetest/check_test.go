@@ -115,7 +115,7 @@ func TestMistakesAreFound(t *testing.T) {
 func TestChangedRulesAreFound(t *testing.T) {
 	for mistake, want := range map[string]string{
 		"no event":  `(?s)^the new release changes Expire in version 0.*hold/1 expired`,
-		"uses time": `(?s)^the new release changes Apply in version 0.*agreed time`,
+		"uses time": `(?s)^the new release changes Apply in version 0.*postponed until the members have read their clocks`,
 	} {
 		report := failure(t, func(t testing.TB) { statetest.Upgrade(t, oldRules, release(1, mistake), test) })
 

@@ -30,7 +30,7 @@ import (
 // clients also repeat envelopes, and must be told their first outcomes.
 //
 // Operations of several clients can overtake each other, so it ignores Draw.MustFail and Draw.Expect. It also ignores
-// Draw.From, and all fields of test except Workload, Invariant and InitialData.
+// Draw.From, and all fields of test except Workload, Invariant, InitialData and Level3.
 //
 // It does not vary the host, enlarge the state, call the hooks, or replay operations in a format of your own. By default
 // it makes 10 runs of at least 100 blocks.
@@ -53,6 +53,9 @@ func CheckCluster(t testing.TB, rules state.Config, test Test, options ...advers
 		adversary.Worlds(10), adversary.Decisions(100), adversary.OnPass(func(summary string) { reached += summary + "\n" }),
 		adversary.Holds(func() []adversary.Invariant { return []adversary.Invariant{c} }),
 	}, options...)
+	if test.Level3 {
+		options = append(options, adversary.Level3())
+	}
 	if f := adversary.Search(options...); f != nil {
 		t.Logf("To repeat only this run, set TWOTHIRDS_SEED=%d.", f.Seed)
 		adversary.Run(t, f.Shrink().Scenario, options...)
@@ -154,7 +157,7 @@ func (c *clusterCheck) follow(run *clusterRun, w *sim.World) {
 	if newest == nil {
 		return
 	}
-	r := newReplica(c.rules, c.InitialData, math.MaxInt)
+	r := newReplica(c.rules, c.genesis(), math.MaxInt)
 	for key, value := range newest.Entries() {
 		_, err := r.Database().Put(key, value)
 		must(err)

@@ -86,10 +86,6 @@ func Example() {
 	t := new(testing.T) // stands for the function's argument
 
 	locks := state.Config{
-		Migrate: func(tx *state.Tx) error {
-			tx.AdoptEdition(2)
-			return nil
-		},
 		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
 			key := "lock/" + string(op.Data)
 			if tx.Get(key) != nil {

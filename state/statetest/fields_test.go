@@ -123,5 +123,8 @@ func TestOddValueMayStopTheOldRelease(t *testing.T) {
 	old := renewing(func(_ *state.Tx, due *time.Time) { _ = due.String() })
 	fixed := renewing(func(*state.Tx, *time.Time) {})
 
-	statetest.Upgrade(t, old, fixed, among(`{"verb":"renew","due":"2031-01-01T00:00:00Z"}`))
+	test := among(`{"verb":"renew","due":"2031-01-01T00:00:00Z"}`)
+	test.Level3 = true
+
+	statetest.Upgrade(t, old, fixed, test)
 }

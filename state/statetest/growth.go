@@ -102,7 +102,7 @@ func (c *checker) migrateGrown(g *migration) (added int, err error) {
 	grown := r.image()
 	r.start(rules)
 	r.Database().Load(grown, r.seq)
-	_, err = r.TryVersions(c.InitialData, 0)
+	_, err = r.TryVersions(r.initialData, r.level)
 	if err != nil { // the two outer errors only name the version
 		err = errors.Unwrap(errors.Unwrap(err))
 	}

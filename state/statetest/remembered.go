@@ -42,7 +42,7 @@ func (c *checker) runBeside(other func()) *machine {
 // migrateWith takes a new replica through all versions, or until the rules fail or panic, as they may with this data.
 func (c *checker) migrateWith(data string) {
 	defer func() { _ = recover() }()
-	r := newReplica(c.rules, data, expiriesInCheck)
+	r := newReplica(c.rules, genesis{data, c.genesis().level}, expiriesInCheck)
 	r.begin(c.rules.OldestVersion)
 	for r.failure == nil && r.version < c.rules.NewestVersion {
 		r.begin(r.version + 1)

@@ -9,7 +9,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
-	"github.com/twothirds-bft/twothirds/pbft/session"
 	"github.com/twothirds-bft/twothirds/state"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 	"github.com/twothirds-bft/twothirds/state/result"
@@ -100,28 +99,19 @@ func (m *machine) submitThrice(s step, in *input) {
 func (r *replica) postpone(in *input) *call {
 	c, op := r.beginApply(in.client, in.data, in.String())
 	c.postponed = true
-	full := fullCache{r.store}
-	batch := exec.Batch{
-		Point: message.Point{Seq: r.seq}, Version: r.version, Members: op.Members, InitialData: r.initialData,
-		Level: message.BudgetLevel, Cache: full,
-		Requests: []message.Request{{Type: message.RequestOperation, Client: op.Client, Session: op.Session, Number: op.Number, Op: op.Data}},
-		Outcomes: []session.Outcome{{Verdict: session.Execute}},
-	}
-	r.executeWith(func() { exec.Bind(full).Execute(batch) })
+	r.lend(op, fullCache{}, func(b *pbft.Block) [][]byte {
+		exec.FilterCharges(b, func(_, _, returned int) (int, int) { return 0, min(returned, 1) * math.MaxInt }) // each result is long
+		return r.store.Execute(b)
+	})
 	c.result = encode(nil, result.Error("postponed by the test"))
 	return c
 }
 
-// fullCache poses as a full reply cache, and makes each result of an application count as a long one.
-type fullCache struct{ pbft.Application }
+// fullCache poses as a full reply cache.
+type fullCache struct{}
 
 func (fullCache) ReplyRoom() int                    { return 0 }
 func (fullCache) CachedBytes(message.SessionID) int { return 1 }
-
-func (f fullCache) Execute(b *pbft.Block) [][]byte {
-	exec.FilterCharges(b, func(_, _, returned int) (int, int) { return 0, min(returned, 1) * math.MaxInt })
-	return f.Application.Execute(b)
-}
 
 // drawRepeat sometimes returns an envelope that a client of the cluster has sent, and otherwise nil. The last one is
 // often still in flight, or postponed.

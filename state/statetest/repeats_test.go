@@ -42,7 +42,7 @@ func till(newest uint32) state.Config {
 	}
 }
 
-var payments = statetest.Test{Runs: 2, Steps: 50, Workload: func(d *statetest.Draw, _ *state.View) []byte {
+var payments = statetest.Test{Level3: true, Runs: 2, Steps: 50, Workload: func(d *statetest.Draw, _ *state.View) []byte {
 	return d.Sign(d.OneOf("alice", "bob"), []byte(d.OneOf("pay", "long", "too much")))
 }}
 
@@ -52,7 +52,7 @@ func payment(nonce uint64, payload string) []byte {
 }
 
 func TestApplyReportsARepeat(t *testing.T) {
-	s := statetest.Open(t, till(0))
+	s := older.Open(t, till(0))
 	_, _ = s.Apply(payment(1, "pay"))
 	_, _ = s.Apply(payment(2, "too much"))
 	_, _ = s.Apply(payment(3, "long"))

@@ -23,13 +23,19 @@ import (
 // internals has the methods of a state.Store that are no part of its API.
 type internals = access.Store[*state.View]
 
+// genesis is what the founders of a cluster have chosen.
+type genesis struct {
+	initialData string
+	level       uint32
+}
+
 // replica is a store in memory, with the blocks and clock readings that a cluster would give it.
 type replica struct {
 	internals
+	genesis
 
 	store       *state.Store
 	rules       state.Config
-	initialData string
 	expiriesMax int  // at one instant
 	released    bool // it runs the old release of Upgrade, whose panics nobody can fix
 
@@ -73,8 +79,8 @@ func must(err error) {
 	}
 }
 
-func newReplica(rules state.Config, initialData string, expiriesMax int) *replica {
-	r := &replica{initialData: initialData, expiriesMax: expiriesMax, clock: storeprobe.Start}
+func newReplica(rules state.Config, g genesis, expiriesMax int) *replica {
+	r := &replica{genesis: g, expiriesMax: expiriesMax, clock: storeprobe.Start}
 	r.start(rules)
 	return r
 }
@@ -108,7 +114,7 @@ func (r *replica) restart(rules state.Config) {
 
 // rewound returns another replica that is as this one was before a call, for an experiment.
 func (r *replica) rewound(c *call) *replica {
-	other := &replica{initialData: r.initialData, expiriesMax: r.expiriesMax, released: r.released}
+	other := &replica{genesis: r.genesis, expiriesMax: r.expiriesMax, released: r.released}
 	other.start(r.rules)
 	other.clock, other.seq, other.number = c.clock, c.seq-1, c.number-1
 	other.logging = true
@@ -141,10 +147,8 @@ func (r *replica) failed(function, subject string, err error) {
 	}
 }
 
-func (r *replica) execute(ops []pbft.Op) (results [][]byte) {
-	b := &pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, InitialData: r.initialData}
-	r.executeWith(func() { results = r.store.Execute(b) })
-	return results
+func (r *replica) blockOf(ops []pbft.Op) *pbft.Block {
+	return &pbft.Block{Seq: r.seq, Ops: ops, Version: r.version, Level: r.level, InitialData: r.initialData}
 }
 
 // executeWith calls a function that passes a block to the store.
@@ -161,7 +165,7 @@ func (r *replica) executeWith(execute func()) {
 func (r *replica) block(readings []pbft.Op) {
 	r.seq++
 	r.open = false
-	r.execute(readings)
+	r.executeWith(func() { r.store.Execute(r.blockOf(readings)) })
 }
 
 // begin executes the first block of a version.
@@ -174,13 +178,6 @@ func (r *replica) begin(version uint32) {
 	r.settle()
 	r.version = version
 	r.block(nil)
-}
-
-// apply executes an operation. Until settle is called, further ones see the same Tx.Block and no new readings.
-func (r *replica) apply(client message.PublicKey, data []byte, text string) *call {
-	c, op := r.beginApply(client, data, text)
-	c.result = r.execute([]pbft.Op{op})[0]
-	return c
 }
 
 func (r *replica) beginApply(client message.PublicKey, data []byte, text string) (*call, pbft.Op) {
@@ -246,7 +243,7 @@ func (r *replica) missDeadline() {
 	r.note("", fmt.Sprintf("the time is %s, but a faulty member delays the members' readings", formatTime(r.clock)))
 }
 
-// keepFresh does what correct members do before an operation, if the rules have called Tx.RequireFreshNow.
+// keepFresh does what correct members do before an operation, if the rules need a fresh time.
 func (r *replica) keepFresh() {
 	if a := r.Agenda(); a != nil && a.Fresh && !r.late && a.Behind(readings.Nanos(r.clock)) {
 		r.refresh()

@@ -83,6 +83,7 @@ func (c *checker) scanGrown(s *scan) (entries int) {
 	}
 	r := c.readers[0].rewound(s.call)
 	r.logging = false
+	r.level = 0 // a budget would postpone some of the copies
 	r.start(rules)
 	r.Database().Load(s.call.before, r.seq)
 	ops := make([]pbft.Op, scanMax)

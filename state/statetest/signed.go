@@ -20,18 +20,10 @@ func (m *machine) submit(s step, in *input) {
 	if in.data == nil {
 		return
 	}
-	text := in.String()
-	i := slices.IndexFunc(m.sent, func(old *submission) bool { return bytes.Equal(old.data, in.data) })
-	if i >= 0 && (in.signed || s.kind == replayed) {
-		text += " (the same bytes again)"
-	}
-	now := &submission{input: in, step: s}
-	m.act(func(r *replica) {
-		c := r.apply(in.client, in.data, text)
-		if r == m.main {
-			now.call = c
-		}
-	})
+	now := m.executeInput(s, in)
+	s = now.step
+	in = now.input
+	i := m.sentBefore(in)
 	if in.signed {
 		m.checkSignature(now)
 	}
@@ -62,6 +54,11 @@ func (m *machine) submit(s step, in *input) {
 	case !s.has(sharesBlock):
 		m.act((*replica).settle)
 	}
+}
+
+// sentBefore returns the index in sent of the same bytes, or -1.
+func (m *machine) sentBefore(in *input) int {
+	return slices.IndexFunc(m.sent, func(old *submission) bool { return bytes.Equal(old.data, in.data) })
 }
 
 // replay submits the bytes of an earlier operation again. It often takes a recent one, whose nonce is the likeliest to

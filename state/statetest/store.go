@@ -44,15 +44,21 @@ type Store struct {
 const expiriesInUnitTest = 1_000_000
 
 // Open returns a new store at rules.OldestVersion, after Migrate has written the initial state. The optional argument
-// is the genesis's initial data. The members' clocks show the beginning of 2030 in UTC.
+// is the genesis's initial data. The state begins in edition 3, as in a new cluster; see [Test.Open] for an older one. The
+// members' clocks show the beginning of 2030 in UTC.
 func Open(t testing.TB, rules state.Config, initialData ...string) *Store {
 	t.Helper()
 	if len(initialData) > 1 {
 		t.Fatalf("statetest.Open got %d strings of initial data; a genesis has only one", len(initialData))
 	}
-	data := strings.Join(initialData, "")
-	validate(t, rules, data)
-	s := &Store{t: t, replica: newReplica(rules, data, expiriesInUnitTest)}
+	return Test{InitialData: strings.Join(initialData, "")}.Open(t, rules)
+}
+
+// Open is like the function [Open], with the InitialData and Level3 of the test. It ignores the other fields.
+func (test Test) Open(t testing.TB, rules state.Config) *Store {
+	t.Helper()
+	validate(t, rules, test.InitialData)
+	s := &Store{t: t, replica: newReplica(rules, test.genesis(), expiriesInUnitTest)}
 	s.replica.begin(rules.OldestVersion)
 	s.replica.settle()
 	s.check()
@@ -143,8 +149,8 @@ func (s *Store) QueryAs(client message.PublicKey, query []byte) (string, error) 
 	return string(answer), err
 }
 
-// QuerySigned is like Query for a query that Key(user) has signed. The rules must have adopted edition 1, and have called
-// Tx.RequireSignatures.
+// QuerySigned is like Query for a query that Key(user) has signed. It needs Tx.RequireSignatures, and at least
+// edition 1.
 func (s *Store) QuerySigned(user string, payload []byte) (string, error) {
 	s.t.Helper()
 	var query []byte
@@ -178,8 +184,8 @@ func (s *Store) Advance(d time.Duration) {
 	s.check()
 }
 
-// Idle is like Advance, but the agreed time moves only for deadlines, as in a cluster without clients. The next
-// operation therefore sees an old View.Now, unless the rules have called Tx.RequireFreshNow.
+// Idle is like Advance, but the agreed time moves only for deadlines, as in a cluster without clients. Before edition
+// 3, the next operation therefore sees an old View.Now, unless the rules have called Tx.RequireFreshNow.
 func (s *Store) Idle(d time.Duration) {
 	s.t.Helper()
 	until := s.Now().Add(d)
@@ -191,12 +197,15 @@ func (s *Store) Idle(d time.Duration) {
 }
 
 // NextVersion begins the next version. It runs Migrate and then the deadlines that are due, so it completes a migration
-// in steps.
+// in steps. The test fails if Migrate writes the initial state again, because replicas would not offer that version.
 func (s *Store) NextVersion() {
 	s.t.Helper()
 	r := s.replica
 	if r.version == r.rules.NewestVersion {
 		s.t.Fatalf("there is no next version, because Config.NewestVersion is %d", r.version)
+	}
+	if v := r.checkReset(r.image(), r.seq, r.version+1); v != nil {
+		s.t.Fatalf("%s\n%s", v.what, storeprobe.Paragraph("", v.advice))
 	}
 	r.begin(r.version + 1)
 	r.settle()

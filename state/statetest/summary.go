@@ -116,7 +116,7 @@ func (c *checker) noteWarnings(r *replica) {
 
 // warnings returns a line for each thing that is often a mistake.
 func (c *checker) warnings() (lines string) {
-	const adopt = "call tx.AdoptEdition(2) in Migrate, in a new version if they are deployed (docs/editions.md)\n"
+	const adopt = "call tx.AdoptEdition(3) in Migrate, in a new version (docs/editions.md)\n"
 	switch {
 	case c.edition == 0:
 		lines += "warning: the rules adopt no edition, so a panic in Apply or Expire stops every replica; " + adopt
@@ -132,7 +132,7 @@ func (c *checker) warnings() (lines string) {
 	}
 	if c.staleNow {
 		lines += "warning: Apply has read an old View.Now, which begins in 1970 and does not move in an idle cluster; " +
-			"if it stores or compares that time, call tx.RequireFreshNow in Migrate\n"
+			"if it stores or compares that time, " + adopt
 	}
 	if c.indexProblem != "" {
 		lines += "warning: at the end of a run, " + abbreviate(c.indexProblem) + "; that is expected if the workload stores such records, " +

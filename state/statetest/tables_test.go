@@ -37,7 +37,7 @@ func TestTablesThatShareAName(t *testing.T) {
 	wrong := applying(func(tx *state.Tx) error { return errors.Join(both[0].Put(tx, task{}), both[1].Put(tx, task{})) })
 	const want = `Apply uses one of two tables that have the name "tasks"`
 	unitTest := func(t testing.TB) {
-		s := statetest.Open(t, wrong)
+		s := older.Open(t, wrong)
 		s.NextVersion()
 		_, _ = s.Apply(nil)
 		_, _ = s.Apply(nil)
@@ -161,10 +161,10 @@ func TestWarnings(t *testing.T) {
 			return nil
 		}
 
-		logged := passing(t, checking(rules))
+		logged := passing(t, checkingOlder(rules))
 
-		require.Equal(t, !c.edition, strings.Contains(logged, "AdoptEdition"), "%+v", c)
-		require.Equal(t, c.reads && !c.fresh, strings.Contains(logged, "RequireFreshNow"), "%+v", c)
+		require.Equal(t, !c.edition, strings.Contains(logged, "adopt no edition"), "%+v", c)
+		require.Equal(t, c.reads && !c.fresh, strings.Contains(logged, "an old View.Now"), "%+v", c)
 	}
 }
 

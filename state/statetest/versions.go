@@ -2,12 +2,15 @@ package statetest
 
 import (
 	"bytes"
+	"fmt"
 	"math"
-	"slices"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // In an ordinary run, a version begins when no deadline is due, and the scan of a small table ends before the next one is.
@@ -69,6 +72,7 @@ func (m *machine) nextVersion(s step) {
 		m.shadow = nil
 	}
 	first := len(m.main.log)
+	before := m.main.image()
 	if s.has(sharesBlock | atDeadline) {
 		m.beginAmongDeadlines(s, version)
 	} else {
@@ -76,7 +80,7 @@ func (m *machine) nextVersion(s step) {
 		m.checkDeadlines(m.main.log[first], func(r *replica) *call { return r.migrate(version) })
 		m.rushed = rushedOperations
 	}
-	m.checkInitialValues(m.main.log[first])
+	m.checkInitialValues(m.main.log[first], before)
 	m.startShadow()
 }
 
@@ -103,42 +107,30 @@ func (m *machine) beginAmongDeadlines(s step, version uint32) {
 	}
 }
 
-// checkInitialValues looks for a migration that undoes an operation, because it writes the initial state again.
-func (m *machine) checkInitialValues(c *call) {
+// checkInitialValues fails if replicas would not have offered the version of a migration.
+func (m *machine) checkInitialValues(c *call, before statedb.Image) {
 	if m.main.released {
 		return
 	}
-	initial := m.main.log[0]
-	for _, key := range initial.created() {
-		restores := func(c *call) bool { return c.changed(key) && equalValues(c.after.Get(key), initial.after.Get(key)) }
-		if !restores(c) || m.lastWriter(key, c) != "Apply" {
-			continue
-		}
-		// A reset that belongs to one version is intended, so a version that the rules do not know must repeat it.
-		if restores(m.migrateBeyond(c)) {
-			fail(c, restoresInitial, "Migrate for version %d gives the key %q its initial value again, which an operation had changed", c.version, key[1:])
-		}
+	if v := m.main.checkReset(before, c.seq-1, c.version); v != nil {
+		v.at = c
+		panic(v)
 	}
 }
 
-// migrateBeyond repeats a migration for the version after the newest one. That may fail in any way.
-func (m *machine) migrateBeyond(c *call) (repeated *call) {
-	r := m.main.rewound(c)
-	defer func() {
-		_ = recover()
-		repeated = r.log[0]
-	}()
-	return r.migrate(m.rules.NewestVersion + 1)
-}
-
-// lastWriter returns the function that has changed a key last before a call, or "".
-func (m *machine) lastWriter(key string, before *call) string {
-	for _, c := range slices.Backward(m.main.log[:slices.Index(m.main.log, before)]) {
-		if c.changed(key) {
-			return c.function
-		}
+// checkReset makes a replica's check for a migration that writes the initial state again. It uses another store, so that
+// the log has none of its calls.
+func (r *replica) checkReset(before statedb.Image, seq message.Seq, version uint32) *violation {
+	rules := r.rules
+	rules.OldestVersion = 0 // a replica would skip the check, but writes that depend on no version are still there
+	store, err := rules.Open(statedb.InMemory)
+	must(err)
+	trial, _ := extension.As[internals](store)
+	trial.Database().Load(before, seq)
+	if err := trial.CheckReset(r.initialData, version); err != nil {
+		return &violation{what: fmt.Sprintf("Migrate for version %d writes the initial state again: %v", version, err), advice: restoresInitial}
 	}
-	return ""
+	return nil
 }
 
 // equalValues tells an absent key from an empty value.

@@ -58,12 +58,12 @@ func upgrading(old, next state.Config) func(testing.TB) {
 
 func TestScanLosesADeadlineInEdition1(t *testing.T) {
 	longtest.Slow(t)
-	const want = `(?s)^Expire fails .* index tasks.rank is not ready.*AdoptEdition\(2\).*Ready`
+	const want = `(?s)^Expire fails .* index tasks.rank is not ready.*AdoptEdition\(3\).*Ready`
 	for _, delay := range []time.Duration{0, time.Second} {
 		old, next, _ := planner(delay, 1, 1)
 
 		require.Regexp(t, want, failure(t, upgrading(old, next)), delay)
-		require.Regexp(t, want, failure(t, checking(next)), delay)
+		require.Regexp(t, want, failure(t, checkingOlder(next)), delay)
 	}
 }
 
@@ -142,25 +142,39 @@ func TestBuildThatIsNotContinued(t *testing.T) {
 	passing(t, checking(rules))
 }
 
-func TestMigrationThatWritesTheInitialStateAgain(t *testing.T) {
-	until := func(version uint32) state.Config {
-		rules := applying(func(tx *state.Tx) error {
-			tx.Delete("founder")
-			return nil
-		})
-		rules.Migrate = func(tx *state.Tx) error {
-			tx.Set("constant", nil)
-			if tx.Version() <= version {
-				tx.Set("founder", nil)
-			}
-			return nil
+// founding returns rules that write their initial state up to a version, and may say that they mean it.
+func founding(until uint32, meant bool) state.Config {
+	rules := applying(func(tx *state.Tx) error {
+		tx.Delete("founder")
+		return nil
+	})
+	rules.Migrate = func(tx *state.Tx) error {
+		if meant {
+			tx.AllowReset()
 		}
-		return rules
+		if tx.Version() <= until {
+			tx.Set("founder", nil)
+		}
+		return nil
 	}
+	return rules
+}
 
-	require.Contains(t, failure(t, checking(until(99))), `Migrate for version 1 gives the key "founder" its initial value again`)
-	passing(t, checking(until(1)))
-	passing(t, checking(until(0)))
+func TestMigrationThatWritesTheInitialStateAgain(t *testing.T) {
+	const want = `(?s)^Migrate for version \d writes the initial state again.*"founder".*AllowReset`
+	unitTest := func(rules state.Config) func(testing.TB) {
+		return func(t testing.TB) { statetest.Open(t, rules).NextVersion() }
+	}
+	withoutVersion0 := founding(99, false)
+	withoutVersion0.OldestVersion = 1
+	withoutVersion0.NewestVersion = 2
+
+	for _, test := range []func(state.Config) func(testing.TB){checking, checkingOlder, unitTest} {
+		require.Regexp(t, want, failure(t, test(founding(1, false))))
+		require.Regexp(t, want, failure(t, test(withoutVersion0)))
+		passing(t, test(founding(1, true)))
+		passing(t, test(founding(0, false)))
+	}
 }
 
 func TestChangedReadsNeedAVersion(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
 
-// A client withdraws an envelope by signing signed.Withdrawal in its place, and Apply gets that payload like any other.
+// A client withdraws an envelope by signing signed.Withdrawal in its place. Before edition 3, Apply gets that payload.
 // Whether the rules accept it may depend on the user and on the state. So after each run, the test withdraws the run's
 // operations, each on a copy of the state that it has met. It does that as the operation's user and as a new one, because the
 // rules may refuse the workload's users for another reason, such as a vote that they have cast in an earlier version.
@@ -25,10 +25,11 @@ const newUser = "a new user"
 
 // withdrawals is what the experiments have shown of one version.
 type withdrawals struct {
-	tried int
-	fault string // the first one, as in "accepts a withdrawal"
-	call  *call  // that has this fault
-	site  string // of its panic
+	byStore bool // the store refuses them, so nothing is tried
+	tried   int
+	fault   string // the first one, as in "accepts a withdrawal"
+	call    *call  // that has this fault
+	site    string // of its panic
 }
 
 // tryWithdrawals withdraws the operations of a run that has passed.
@@ -43,7 +44,7 @@ func (c *checker) tryWithdrawals(m *machine) {
 			c.withdrawals[version] = new(withdrawals)
 		}
 		for _, user := range []string{nameOf(e.User), newUser} {
-			if w := c.withdrawals[version]; w.fault == "" && w.tried < withdrawalsMax {
+			if w := c.withdrawals[version]; !w.byStore && w.fault == "" && w.tried < withdrawalsMax {
 				w.try(c.readers[0].rewound(s.call), s.input, user)
 			}
 		}
@@ -54,7 +55,8 @@ func (c *checker) tryWithdrawals(m *machine) {
 func (w *withdrawals) try(r *replica, original *input, user string) {
 	in := &input{client: original.client, payload: []byte(signed.Withdrawal)}
 	r.Read(func(v *state.View) {
-		if access.Of(v).Deployment() != "" {
+		w.byStore = access.Of(v).Edition() >= 3
+		if !w.byStore && access.Of(v).Deployment() != "" {
 			in.data = envelope(v, Key(user), in.payload)
 		}
 	})
@@ -93,7 +95,7 @@ func (c *checker) checkWithdrawals() (report string) {
 // olderWithdrawals returns a line for each older version that has a fault. Those may be deployed, and then must not change.
 func (c *checker) olderWithdrawals() (lines string) {
 	safe := "a version has begun that this test has shown to refuse them"
-	if w := c.withdrawals[c.rules.NewestVersion]; w != nil && w.tried > 0 && w.fault == "" {
+	if w := c.withdrawals[c.rules.NewestVersion]; w != nil && (w.byStore || w.tried > 0) && w.fault == "" {
 		safe = fmt.Sprintf("version %d has begun", c.rules.NewestVersion)
 	}
 	for _, version := range slices.Sorted(maps.Keys(c.withdrawals)) {

@@ -33,7 +33,7 @@ func poll(newest uint32, withdrawn func(*state.Tx) error) state.Config {
 	}
 }
 
-var votes = statetest.Test{Runs: 1, Steps: 20, Workload: func(d *statetest.Draw, _ *state.View) []byte {
+var votes = statetest.Test{Level3: true, Runs: 1, Steps: 20, Workload: func(d *statetest.Draw, _ *state.View) []byte {
 	return d.Sign("alice", []byte("yes"))
 }}
 
@@ -82,7 +82,7 @@ func TestOnlySignedUsersWithdraw(t *testing.T) {
 	rules := poll(0, func(*state.Tx) error { return nil })
 	rules.Migrate = editions(2)
 
-	logged := passing(t, func(t testing.TB) { statetest.Check(t, rules, among("yes")) })
+	logged := passing(t, checkingOlder(rules))
 
 	require.NotContains(t, logged, "withdrawal")
 }

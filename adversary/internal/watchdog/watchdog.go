@@ -104,7 +104,7 @@ type frame struct{ function, line string }
 var (
 	framePattern = regexp.MustCompile(`(?m)^#\t0x\w+\t+(.+)\+0x\w+\t+(.+)$`)
 	// library matches the functions that call an application, a workload or an invariant.
-	library = regexp.MustCompile(`^github\.com/twothirds-bft/twothirds/(adversary(/sim|/solo|/shrink|/story|/internal/\w+)?|(pbft|internal/protocol)(/[a-z/]+)?)\.`)
+	library = regexp.MustCompile(`^github\.com/twothirds-bft/twothirds/(adversary(/sim|/solo|/shrink|/story|/internal/\w+)?|(pbft|internal/protocol)(/[a-z/]+)?|internal/server/storeprobe)\.`)
 )
 
 // parse returns the frames of one stack of a goroutine profile, the innermost first.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/base/readings"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -20,7 +21,12 @@ type Store interface {
 	// Function returns the field of state.Config with this name, which may be a nil function.
 	Function(name string) any
 	// EditionWarning returns a warning if the rules still have edition 0 in their newest version, or else "".
+	// It applies to a genesis below message.FoundingLevel.
 	EditionWarning(initialData string) string
+	Edition() int
+	// CheckReset returns an error if replicas would not offer the next version, because its migration writes the initial
+	// state again. It leaves the state unchanged.
+	CheckReset(initialData string, version uint32) error
 	// Entries returns a copy of the whole database.
 	Entries() map[string][]byte
 	// Differences words the entries that differ, beginning with the application's keys.
@@ -36,6 +42,7 @@ type Store interface {
 	// OnCharge has report called after each call of Apply, Expire and Migrate.
 	OnCharge(report func(Charge))
 	KeepsTime() bool
+	Agenda() *readings.Agenda
 	ReadingDue(key message.PublicKey, members *message.Members, earliest, latest uint64) []byte
 	NextDeadline() (time.Time, bool)
 }
