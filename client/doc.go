@@ -130,8 +130,9 @@
 // A replica whose pool is at capacity replies "busy". The client then also limits its requests in flight to the number
 // that was accepted, and raises that limit gradually. [Status] shows it, and [Stats] counts the busy replies.
 //
-// If the budget of a block (pbft.Budget) postpones operations, the client lets its other requests end, and submits
-// those operations again under a new number before any later ones. Its callers see only the delay.
+// If a block postpones operations (pbft.Budget, state.View.Now), the client lets its other requests end, and submits
+// those operations again under a new number before any later ones. Its callers see only the delay. If an operation is
+// still postponed ten seconds after its context has ended, the client gives it up, and Resolve says that it was not executed.
 //
 // # Limits and cost
 //

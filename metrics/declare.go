@@ -38,7 +38,7 @@ var (
 	problem     = replicaMetrics.add(gauge, "problem", "1 while the replica has a problem of this kind, which needs its operator.", "kind")
 
 	operations  = replicaMetrics.add(counter, "operations_total", "Operations that the application has executed.")
-	postponed   = replicaMetrics.add(counter, "postponed_operations_total", "Operations that did not fit into the budget of their block, and that clients must submit again.")
+	postponed   = replicaMetrics.add(counter, "postponed_operations_total", "Operations that clients must submit again, because they exceeded the budget of their block or needed the first clock readings.")
 	throttled   = replicaMetrics.add(counter, "client_throttled_seconds_total", "Time for which connections of clients were not read because they crowded out blocks. Its rate is the number of paused connections.")
 	paused      = replicaMetrics.add(counter, "client_paused_seconds_total", "Time for which connections of clients were not read because they sent invalid or useless requests. Its rate is the number of paused connections.")
 	held        = replicaMetrics.add(counter, "held_requests_total", "Requests of clients that were held back because the agreed time was behind.")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/state/internal/access"
 )
 
@@ -83,6 +84,21 @@ func (v accessedView) Lists(index access.Index) bool {
 
 // Notice implements access.View.
 func (v accessedView) Notice(index access.Index) { v.store.indexes.notice(index) }
+
+// FirstUse implements access.View.
+func (v accessedView) FirstUse(index access.Index) bool {
+	used := v.store.indexes.used
+	if used[index.Name()] || v.foundingEdition() == 0 {
+		return false
+	}
+	used[index.Name()] = true
+	return true
+}
+
+// Stop implements access.View.
+func (v accessedView) Stop(err error) {
+	v.store.must(v.db().Fail(fmt.Errorf("%w: %w", statedb.ErrRules, err)))
+}
 
 // Deployment implements access.View.
 func (v accessedView) Deployment() string { return v.deployment() }

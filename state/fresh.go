@@ -2,10 +2,8 @@ package state
 
 import (
 	"errors"
-	"maps"
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // The voters hold back operations while the agreed time is old, but only if the state says that the rules need that
@@ -19,9 +17,6 @@ import (
 // errNoTime is a result only where nothing can be postponed, as in a block that the application has built. Its text must
 // never change.
 var errNoTime = errors.New("state: the members have not read their clocks yet; try again")
-
-// waitingMax bounds Store.waiting. Beyond it, some clients repeat their operations at their own pace.
-const waitingMax = 1024
 
 // keepsFresh reports whether the voters are to keep the agreed time fresh.
 func (v *View) keepsFresh() bool {
@@ -39,8 +34,8 @@ func (v *View) timeHasBegun() bool {
 
 // awaitTime undoes an operation that has ended with errNoTime, and has the members read their clocks. It reports whether the
 // operation is postponed. Otherwise that error is its result.
-func (x *execution) awaitTime(tx *Tx, client message.PublicKey) (postponed bool) {
-	postponed = exec.Postpone(tx.budget)
+func (x *execution) awaitTime(tx *Tx) (postponed bool) {
+	postponed = exec.AwaitTime(tx.budget)
 	if postponed {
 		tx.kept = tx.began
 	}
@@ -50,22 +45,5 @@ func (x *execution) awaitTime(tx *Tx, client message.PublicKey) (postponed bool)
 	}
 	tx.kept = x.db().Mark()
 	x.usedTime = true
-	if !postponed {
-		return false
-	}
-	if x.store.waiting == nil {
-		x.store.waiting = make(map[message.PublicKey]bool)
-	}
-	if len(x.store.waiting) < waitingMax {
-		x.store.waiting[client] = true
-	}
-	return true
-}
-
-// waitingClients returns readings.Agenda.Waiting.
-func (s *Store) waitingClients(v *View) map[message.PublicKey]bool {
-	if s.waiting != nil && v.timeHasBegun() {
-		s.waiting = nil
-	}
-	return maps.Clone(s.waiting)
+	return postponed
 }

@@ -20,6 +20,8 @@ type indexes struct {
 	known   []*knownIndex
 	untried bool // known has grown since the last trial
 
+	used map[string]bool // see FirstUse
+
 	warnings []string // of the last trial
 }
 
@@ -34,7 +36,7 @@ type knownIndex struct {
 }
 
 func newIndexes(list []Index) (indexes, error) {
-	var all indexes
+	all := indexes{used: make(map[string]bool)}
 	for i, sealed := range list {
 		if sealed == nil {
 			return all, fmt.Errorf("state: Config.Indexes[%d] is nil", i)

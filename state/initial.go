@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"strings"
 
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 )
@@ -59,9 +60,7 @@ func (x *execution) initialState() map[string][]byte {
 // repeatedWrites runs the migration without some keys, and undoes it. It returns the writes that leave an initial value.
 func (x *execution) repeatedWrites(initial map[string][]byte, without []statedb.Write) (repeated []statedb.Write) {
 	defer x.db().UndoTo(x.db().Mark())
-	for _, w := range without {
-		x.put(w.Key, nil)
-	}
+	x.remove(without, initial)
 	began := x.db().Mark()
 	x.mayReset = false
 	if _, err := x.advance(); err != nil || x.mayReset { // the trial itself reports a failure
@@ -73,6 +72,23 @@ func (x *execution) repeatedWrites(initial map[string][]byte, without []statedb.
 		}
 	}
 	return repeated
+}
+
+// remove deletes the keys of some writes. If they are records of a table, it also deletes their initial entries in its
+// indexes, which would refuse a new record. The value of such an entry is the primary key (docs/format.md).
+func (x *execution) remove(writes []statedb.Write, initial map[string][]byte) {
+	primaries := make(map[string]bool)
+	for _, w := range writes {
+		x.put(w.Key, nil)
+		if _, primary, ok := strings.Cut(w.Key, "/"); ok {
+			primaries[primary] = true
+		}
+	}
+	for key, value := range initial {
+		if primaries[string(value)] {
+			x.put(key, nil)
+		}
+	}
 }
 
 // firstChange returns the first of the writes that changes or adds its entry, or nil.

@@ -149,7 +149,6 @@ func (s extended) Agenda() (agenda *readings.Agenda) {
 				Agreement: readings.Decode(stored), Block: s.db.Seq(), Asked: min(s.asked, s.db.Seq()),
 				Deadline: v.awaited(scheduledPrefix, 0), Unstarted: v.awaited(unstartedPrefix, 0), Fresh: v.keepsFresh(),
 			}
-			agenda.Waiting = s.waitingClients(v)
 			agenda.Coming = agenda.Deadline
 			if agenda.Deadline <= agenda.Now {
 				agenda.Coming = v.awaited(scheduledPrefix, agenda.Now+1)

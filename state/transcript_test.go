@@ -32,6 +32,8 @@ type transcript struct {
 	store   *state.Store
 	probe   storeprobe.Store
 	seq     message.Seq
+	level   uint32
+	sender  message.PublicKey // of the operations; at first the only member
 	version uint32
 	work    func(*state.Tx) (any, error)
 	entries map[string][]byte
@@ -40,7 +42,7 @@ type transcript struct {
 
 // newTranscript opens a store. If the rules lack Apply, its operations are the functions that do receives.
 func newTranscript(t *testing.T, rules state.Config) *transcript {
-	s := &transcript{t: t}
+	s := &transcript{t: t, level: 3, sender: memberKey(0)}
 	if rules.Apply == nil {
 		rules.Apply = func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
 			value, err := s.work(tx)
@@ -65,14 +67,14 @@ func (s *transcript) do(title string, work func(*state.Tx) (any, error)) {
 	s.block(title, []byte("work"))
 }
 
-// block executes a block with the operations of a member, which may therefore be clock readings.
+// block executes a block with the sender's operations. Those of the member may be clock readings.
 func (s *transcript) block(title string, ops ...[]byte) {
 	members, err := message.NewMembers(1, []message.Member{{Key: memberKey(0), Power: 1}})
 	require.NoError(s.t, err)
 	s.seq++
-	b := &pbft.Block{Seq: s.seq, Level: 3, Version: s.version}
+	b := &pbft.Block{Seq: s.seq, Level: s.level, Version: s.version}
 	for _, op := range ops {
-		b.Ops = append(b.Ops, pbft.Op{Client: memberKey(0), Members: members, Data: op})
+		b.Ops = append(b.Ops, pbft.Op{Client: s.sender, Members: members, Data: op})
 	}
 	charges := make([]struct{ written, result int }, len(ops))
 	exec.FilterCharges(b, func(position, written, result int) (int, int) {

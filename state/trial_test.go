@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/adversary"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -98,22 +99,30 @@ func TestEditionWarning(t *testing.T) {
 
 func TestCommandsWarnOfEdition0(t *testing.T) {
 	longtest.Slow(t)
-	for _, args := range []string{"--dev", "--dev --check"} {
-		for edition, warnings := range []int{1, 0} {
+	for _, args := range []string{"", "--check"} {
+		for _, c := range []struct{ level, edition, warnings int }{{3, 0, 1}, {3, 1, 0}, {4, 0, 0}} {
 			t.Chdir(t.TempDir())
+			_, err := cli.DevelopmentCluster("net", func(dir, listen, admin string) error {
+				cluster := setup.Testnet{
+					Dir: dir, Listen: []configfile.Address{configfile.Address(listen)}, Admin: []configfile.Address{configfile.Address(admin)},
+					Interval: 128, Level: uint32(c.level),
+				}
+				return cluster.Write()
+			})
+			require.NoError(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
-			program := cli.Program{Open: state.Opener(migrations{adopts(edition)}.rules())}
+			program := cli.Program{Open: state.Opener(migrations{adopts(c.edition)}.rules())}
 			program.Started = append(program.Started, func(*pbft.Replica, pbft.Application) { cancel() })
 			var out, log strings.Builder
 			root := program.Command("app", new(flag.FlagSet))
 			root.SetOut(&out)
 			root.SetErr(&log)
 
-			status := cli.Run(ctx, root, strings.Fields(args))
+			status := cli.Run(ctx, root, append(strings.Fields(args), "--dev=net"))
 			cancel()
 
 			require.Zero(t, status, log.String())
-			require.Equal(t, warnings, strings.Count(out.String()+log.String(), editionWarning), args)
+			require.Equal(t, c.warnings, strings.Count(out.String()+log.String(), editionWarning), args)
 		}
 	}
 }

@@ -274,3 +274,26 @@ func TestUserClientOutlastsAClockThatWasAhead(t *testing.T) {
 		c.requireEffects(signed.Remembered + 1)
 	})
 }
+
+// Rules without signatures keep no nonces, so each repeat would be a further operation.
+func TestUserClientRepeatsNothingWithoutSignatures(t *testing.T) {
+	longtest.Slow(t)
+	unsigned := echoing
+	unsigned.Migrate = nil
+	saved := envelope(t, "alice", "echo", 1, "pay")
+	for level, effects := range map[uint32]string{message.FoundingLevel: " 0", message.BudgetLevel: " 1"} {
+		atLevel(t, level, unsigned, func(c *virtualCluster) {
+			c.start(allFour...)
+			require.Equal(c.t, "-unwanted", c.do("unwanted")) // before block 1, even edition 0 gives the answer
+
+			_, err := c.newUser().Do(c.t.Context(), []byte("pay"))
+			require.Equal(c.t, level == message.FoundingLevel, errors.Is(err, userclient.ErrNotSent), err) // edition 0 cannot say
+
+			_, err = c.newUser().Resolve(c.t.Context(), saved)
+			require.ErrorContains(c.t, err, "call tx.RequireSignatures")
+			_, err = c.newUser().Withdraw(c.t.Context(), saved)
+			require.ErrorContains(c.t, err, "call tx.RequireSignatures")
+			require.Equal(c.t, effects, c.read("effects"))
+		})
+	}
+}

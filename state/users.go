@@ -12,7 +12,8 @@ import (
 
 // RequireSignatures makes every later operation an envelope of package state/signed. The store verifies the signature
 // and uses up the nonce. Config.Apply then gets only the payload, and its refusal is final. Only Config.Migrate may call
-// this method. From edition 1 on, a repeated envelope gets its first outcome, and queries may be signed too.
+// this method. From edition 1 on, a repeated envelope gets its first outcome, and queries may be signed too. From edition 3
+// on, the voters keep the agreed time fresh, so that those queries expire, and the store itself refuses a withdrawal.
 //
 // The name keeps an operation for one deployment from being replayed in another, so take it from [Tx.InitialData]. The
 // migration fails unless signed.CheckDeployment accepts it. From edition 1 on, the call does nothing if the deployment
@@ -32,8 +33,8 @@ func (tx *Tx) RequireSignatures(deployment string) {
 // for an anonymous query, outside Config.Apply and Config.Query, and without [Tx.RequireSignatures]. Anybody can make a
 // key, so check what that user may do.
 //
-// Signed queries need edition 1. They expire by the agreed time, so a copy stays usable while that time does not advance.
-// Call [Tx.RequireFreshNow] to make it advance with the operations.
+// Signed queries need edition 1. They expire by the agreed time, which advances with the operations of clients, so a copy
+// stays usable while the cluster is idle. Before edition 3, that time advances only after [Tx.RequireFreshNow].
 func (v *View) User() string { return v.user }
 
 func (v *View) deployment() string { return string(v.get(deploymentKey)) }
@@ -68,6 +69,8 @@ func (v *View) answerOwnQuery(query []byte) []byte {
 	user, asksNonce := storequery.ParseNonce(query)
 	asksTime := string(query) == storequery.Time
 	switch {
+	case asksNonce && v.interprets(query) && v.takesUnsigned():
+		return storequery.Unsigned(query)
 	case asksNonce && v.interprets(query):
 		w := v.window(crypto.FormatPublic(user))
 		return storequery.Answer(query, w.highestNonce())
@@ -75,6 +78,14 @@ func (v *View) answerOwnQuery(query []byte) []byte {
 		return storequery.Answer(query, v.marks().Now/uint64(time.Second))
 	}
 	return nil
+}
+
+// takesUnsigned reports whether the rules are known to require no signatures. Before block 1, only a trial can show that.
+func (v *View) takesUnsigned() bool {
+	if v.get(versionKey) == nil {
+		return v.store.tried && v.store.triedDeployment == ""
+	}
+	return v.deployment() == ""
 }
 
 // authenticateQuery returns what Config.Query gets of a query, and sets the user if it is signed.
@@ -98,7 +109,7 @@ func (v *View) authenticateQuery(query []byte) ([]byte, error) {
 		return nil, signed.ErrQueryDeployment
 	case v.isLaterThan(q.Expires):
 		return nil, signed.ErrQueryExpired
-	case !verifier.Verify(q.User, q.Message, q.Signature):
+	case crypto.ValidatePublic(q.User) != nil && v.edition() >= 3, !verifier.Verify(q.User, q.Message, q.Signature):
 		return nil, signed.ErrSignature
 	}
 	v.user = crypto.FormatPublic(q.User)

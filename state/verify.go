@@ -17,12 +17,15 @@ type Signature struct {
 	Message, Bytes []byte
 }
 
-// Verify reports whether signature is key's signature of message, exactly as crypto.Ed25519 does. It is much faster if
-// Config.Expect has predicted its arguments. Anyone can sign under a key that crypto.ValidatePublic refuses.
+// Verify reports whether signature is key's signature of message, as crypto.Ed25519 does. It is much faster if Config.Expect
+// has predicted its arguments. From edition 3 on, it is false for a key under which anyone can sign, such as the zero key.
 //
 // The message must cover the deployment and a nonce.
 func (tx *Tx) Verify(key crypto.PublicKey, message, signature []byte) bool {
 	if len(signature) != crypto.SignatureSize {
+		return false
+	}
+	if crypto.ValidatePublic(key) != nil && tx.edition() >= 3 {
 		return false
 	}
 	if valid, found := tx.predictions.find(Signature{key, message, signature}); found {

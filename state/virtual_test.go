@@ -68,9 +68,18 @@ var allFour = []int{0, 1, 2, 3}
 
 // inVirtualCluster calls f with a cluster that has not started.
 func inVirtualCluster(t *testing.T, rules state.Config, f func(*virtualCluster)) {
+	atLevel(t, message.BudgetLevel, rules, f)
+}
+
+// inNewCluster is like inVirtualCluster, but the state begins in edition 3.
+func inNewCluster(t *testing.T, rules state.Config, f func(*virtualCluster)) {
+	atLevel(t, message.FoundingLevel, rules, f)
+}
+
+func atLevel(t *testing.T, level uint32, rules state.Config, f func(*virtualCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &virtualCluster{t: t, rules: rules, peers: make(map[transport.Peer]string), net: links.NewNetwork()}
-		c.genesis = message.Genesis{Name: "virtual", Interval: 128, Level: message.NewestLevel()}
+		c.genesis = message.Genesis{Name: "virtual", Interval: 128, Level: level}
 		for i := range c.hosts {
 			h := &c.hosts[i]
 			h.key, h.dir = statetest.Key(fmt.Sprint("member ", i)), t.TempDir()

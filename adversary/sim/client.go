@@ -57,6 +57,7 @@ type call struct {
 	operations []*Op          // entries of the history, in the order of the request
 	at         clock.Duration // when its first operation was submitted; if sessions are evicted, when it was signed
 	effects    []place        // of the operations that were executed
+	abandoned  *Op            // the one that the client has canceled with an unknown outcome, or nil
 	postponed  bool           // some operations were submitted again
 	withdrawn  *Op            // the operation that the client has reported as not executed, or nil
 }
@@ -323,6 +324,8 @@ func (c *simClient) recordResults(x *call) bool {
 			c.w.Sometimes(resultForgotten, true)
 		case errors.Is(err, errWithdrawn) && !executed:
 			c.w.Sometimes(postponedWithdrawn, true)
+		case errors.Is(err, caller.ErrGivenUp) && !executed && op == x.abandoned:
+			x.withdrawn = op
 		case errors.Is(err, caller.ErrSessionExpired) && c.w.evicts():
 			c.w.Sometimes(sessionExpired, true)
 			return false

@@ -90,6 +90,8 @@ func (c *simClient) cancelLast(x *call) {
 	_, err := c.caller.Cancel(x.call.Ops()[last], errWithdrawn)
 	if _, unknown := errors.AsType[*caller.UnknownError](err); !unknown {
 		x.withdrawn = x.operations[last]
+	} else {
+		x.abandoned = x.operations[last]
 	}
 	c.turn()
 }

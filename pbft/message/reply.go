@@ -22,7 +22,7 @@ const (
 	// ReplyRejected says that this replica's application rejects an operation of the request. Like ReplyBusy it says
 	// nothing about the outcome. Result is that of AppendRejection (spec X2).
 	ReplyRejected ReplyCode = 6
-	// ReplyPostponed says that the last operations of the request, or all, did not fit into the budget of their block.
+	// ReplyPostponed says that the last operations of the request, or all, were postponed by their block (spec X14).
 	// Result is a Postponement (spec X15).
 	ReplyPostponed ReplyCode = 7
 )

@@ -49,6 +49,7 @@ func (p progress) ready() bool { return p.phase == scanned && p.skipped == 0 }
 // progress takes an unfinished build of edition 0 for dormant, so that its scan begins again.
 func (x *index[R]) progress(v Reader) progress {
 	if x.since == 0 {
+		x.checkAge(v)
 		return progress{phase: scanned}
 	}
 	store := access.Of(v)

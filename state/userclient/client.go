@@ -1,6 +1,6 @@
 // Package userclient submits one user's signed operations and queries to an application on package state. It chooses the
-// nonces, and repeats an envelope until it learns the outcome. The application must adopt edition 1 or later, and call
-// Tx.RequireSignatures. Unlike package state, this one does not depend on Pebble.
+// nonces, and repeats an envelope until it learns the outcome. Unless the application calls Tx.RequireSignatures, in edition
+// 1 or later, its calls fail. Unlike package state, this one does not depend on Pebble.
 //
 // The error of an operation says what has become of it:
 //
@@ -46,6 +46,9 @@ type Client struct {
 	window     *window
 	agreedTime atomic.Int64 // in seconds since 1970, when the client last asked for it
 
+	keepsNonces atomic.Bool // the cluster has shown that it requires signatures
+	unsigned    atomic.Bool // its last answer has said that it does not
+
 	mu         sync.Mutex
 	nonceAsked <-chan struct{} // see askHighestNonce
 }
@@ -90,6 +93,10 @@ func (c *Client) SaveAndDo(ctx context.Context, payload []byte, save func(envelo
 // prepare admits a call to the window, and gives it its envelope. save may be nil.
 func (c *Client) prepare(ctx context.Context, x *call, payload []byte, save func([]byte) error) error {
 	c.awaitHighestNonce(ctx)
+	if c.unsigned.Load() {
+		c.doubtHighestNonce() // a later version may require them
+		return notSent(errUnsigned)
+	}
 	nonce, err := c.window.admit(ctx, x)
 	if err != nil {
 		return notSent(err)
@@ -136,7 +143,7 @@ func (c *Client) Resolve(ctx context.Context, envelope []byte) ([]byte, error) {
 // the operation's own value or refusal. A copy that is already in flight can still come first, even after an outage,
 // because client.Client retransmits each request that it has begun to send.
 //
-// If the application has accepted the withdrawal instead of refusing it, the error is [ErrWithdrawalExecuted], which also
+// If rules before edition 3 have accepted the withdrawal instead of refusing it, the error is [ErrWithdrawalExecuted], which also
 // matches ErrWithdrawn. Only Withdraw tells that. After another Client's withdrawal, Resolve returns [ErrTaken].
 //
 // If the outcome is unknown, keep the envelope and call Withdraw again, also after a restart, when Resolve would execute it.
@@ -184,7 +191,7 @@ func (c *Client) runInherited(x *call) {
 }
 
 func (c *Client) run(x *call) {
-	value, err := x.settle(c.cluster)
+	value, err := x.settle(c)
 	x.value, x.err = value, x.orTaken(err)
 	if errors.Is(x.err, ErrTooOld) || errors.Is(x.err, ErrTaken) {
 		c.doubtHighestNonce()

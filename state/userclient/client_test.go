@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/storequery"
 	"github.com/twothirds-bft/twothirds/state/result"
 	"github.com/twothirds-bft/twothirds/state/signed"
 )
@@ -32,7 +33,9 @@ func (s scripted) Do(_ context.Context, op []byte) ([]byte, error) {
 	return []byte(strings.Replace(reply, "=", fmt.Sprintf("=%x ", sha256.Sum256(op)), 1)), err
 }
 
-func (scripted) Read(context.Context, []byte) ([]byte, error) { return nil, client.ErrNoQuery }
+func (scripted) Read(_ context.Context, query []byte) ([]byte, error) {
+	return storequery.Answer(query, 0), nil
+}
 
 func newClient(t *testing.T, s scripted) *Client {
 	key, err := crypto.Generate(rand.Reader)

@@ -37,15 +37,18 @@ const (
 	askTimeout    = 10 * time.Second
 )
 
-// ask sends a query of package storequery, and returns the number in the answer. It returns 0, which raises no lower bound,
-// if the read fails or the answer is malformed. It also does so for a number above math.MaxInt64, because the callers add to
-// the number or convert it to an int64, which could overflow.
-func (c *Client) ask(ctx context.Context, query string) uint64 {
+// ask sends a query of package storequery.
+func (c *Client) ask(ctx context.Context, query string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answer, err := c.cluster.Read(ctx, []byte(query))
+	return c.cluster.Read(ctx, []byte(query))
+}
+
+// boundIn returns the number in an answer, or 0, which raises no lower bound, if the answer is malformed. It also does so
+// for a number above math.MaxInt64, because the callers add to the number or convert it to an int64, which could overflow.
+func boundIn(query string, answer []byte) uint64 {
 	number, ok := storequery.ParseAnswer(query, answer)
-	if err != nil || !ok || number > math.MaxInt64 {
+	if !ok || number > math.MaxInt64 {
 		return 0
 	}
 	return number
@@ -74,7 +77,7 @@ func (c *Client) askHighestNonce() <-chan struct{} {
 		c.nonceAsked = waiting.Done()
 		go func() {
 			defer stop()
-			c.window.exceed(c.ask(context.Background(), storequery.Nonce(c.key.Public())))
+			_ = c.askNonce(context.Background()) // a repeat asks again
 		}()
 	}
 	return c.nonceAsked
@@ -96,7 +99,8 @@ func (c *Client) Query(ctx context.Context, payload []byte) ([]byte, error) {
 	if !errors.Is(err, client.ErrQuery) || !strings.HasSuffix(err.Error(), string(signed.ErrQueryExpired)) {
 		return answer, err
 	}
-	agreed := int64(c.ask(ctx, storequery.Time))
+	answer, _ = c.ask(ctx, storequery.Time)
+	agreed := int64(boundIn(storequery.Time, answer))
 	if agreed <= signedAt {
 		return nil, err
 	}

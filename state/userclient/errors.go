@@ -16,7 +16,7 @@ var (
 	// signed.RememberedBytes.
 	ErrValueLost = errors.New("userclient: the operation has succeeded, but its value is no longer available")
 
-	// ErrWithdrawalExecuted wraps [ErrWithdrawn]. The operation is never executed, but the application has accepted the
+	// ErrWithdrawalExecuted wraps [ErrWithdrawn]. The operation is never executed, but rules before edition 3 have accepted the
 	// payload signed.Withdrawal as an operation of this user. Read the state to learn what that has done.
 	ErrWithdrawalExecuted = fmt.Errorf("%w, but the application has executed the withdrawal as an operation", ErrWithdrawn)
 

@@ -14,6 +14,14 @@ export interface Questions {
   readonly patience: number;
 }
 
+/** The cluster's answer that its rules require no signatures. They would execute each repeat of an envelope. */
+export class UnsignedError extends GatewayError {
+  constructor() {
+    const advice = "call tx.RequireSignatures in Migrate";
+    super(`the rules do not require signatures, so they would execute a repeat twice; ${advice}`, "rejected", true);
+  }
+}
+
 const day = 86_400_000;
 /** Following a higher nonce, which somebody has chosen by hand, would leave the key too few. */
 const answerMax = 2n ** 63n - 1n;
@@ -66,6 +74,7 @@ export class Nonces {
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
   #stale = true;
   #asking = false;
+  #unsigned: UnsignedError | undefined;
 
   constructor(
     readonly user: string,
@@ -105,6 +114,13 @@ export class Nonces {
     if (nonce > this.#highest) this.#highest = nonce;
   }
 
+  /** Throws if the last answer has said that the rules require no signatures. A later version may require them. */
+  requireSignatures(): void {
+    if (!this.#unsigned) return;
+    this.invalidate();
+    throw this.#unsigned;
+  }
+
   /** Makes the next new operation ask for the user's highest nonce again. */
   invalidate(): void {
     this.#stale = true;
@@ -121,10 +137,12 @@ export class Nonces {
 
   async #ask(): Promise<void> {
     const { ask, proved } = this.questions;
+    this.#unsigned = undefined;
     try {
       const max = proved ? answerMax : BigInt(Date.now() + 36_525 * day) * 1000n;
       this.exceed(await ask(`nonce ${this.user}`, max));
     } catch (error) {
+      if (error instanceof UnsignedError) this.#unsigned = error;
       const refused = error instanceof GatewayError && error.permanent;
       if (!refused) this.invalidate();
     }

@@ -69,6 +69,7 @@ export class NonceWindow {
     let envelope: Bytes | undefined;
     try {
       slot = await this.#enter(undefined, signal);
+      this.nonces.requireSignatures();
       envelope = await sign(slot.nonce);
       await save(envelope);
     } catch (error) {

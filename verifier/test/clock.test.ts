@@ -167,3 +167,15 @@ test("an unresolved envelope keeps the lane until the page is hidden", async (t)
   await sim.run();
   assert.equal(held.size, 0);
 });
+
+test("a client sends nothing to rules that require no signatures, until a later version does", async (t) => {
+  const sim = new Simulation(t);
+  const client = start();
+  sim.gateway = (body) => ({ text: isOperation(body) ? "+" : `${body} unsigned` });
+  await assert.rejects(sim.run(client.submit("pay")), { name: "NotSentError", message: /tx.RequireSignatures/ });
+  assert.deepEqual(sim.requests.map(isOperation), [false]);
+
+  sim.gateway = (body) => sim.serve(body);
+  const outcome = await sim.run(client.submit("pay"));
+  assert.equal(outcome.status, "succeeded");
+});

@@ -117,9 +117,6 @@ type Agenda struct {
 	Coming    uint64      // the earliest one after the agreed time
 	Unstarted uint64      // the block that has set the oldest duration that has not started
 	Fresh     bool        // the application wants the agreed time to be fresh
-
-	// Waiting has the clients whose last operation this process has postponed, because it needs the first readings.
-	Waiting map[message.PublicKey]bool
 }
 
 // Due returns the reading that a voter should submit, or nil. now is nil if its clock is not synchronized (spec X16).

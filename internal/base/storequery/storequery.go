@@ -38,6 +38,9 @@ func ParseNonce(query []byte) (user crypto.PublicKey, ok bool) {
 // Answer encodes the answer to either query.
 func Answer(query []byte, number uint64) []byte { return fmt.Appendf(nil, "%s %d", query, number) }
 
+// Unsigned is the answer to the query for a nonce if the rules require no signatures, and so would execute a repeat.
+func Unsigned(query []byte) []byte { return fmt.Appendf(nil, "%s unsigned", query) }
+
 // ParseAnswer is the inverse of Answer.
 func ParseAnswer(query string, answer []byte) (number uint64, ok bool) {
 	digits, ok := bytes.CutPrefix(answer, []byte(query+" "))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -211,7 +212,7 @@ func (s spender) resolve(milestone string, op, result []byte, err error) {
 		cancel()
 		milestone = reachResolve
 	}
-	if unknown == nil && errors.Is(err, context.DeadlineExceeded) {
+	if unknown == nil && errors.Is(err, context.DeadlineExceeded) || unknown != nil && errors.Is(err, caller.ErrGivenUp) {
 		err = fmt.Errorf("%w: %w", errUnexecuted, err)
 	}
 	s.cluster.endCall(milestone, op, result, err)

@@ -59,7 +59,7 @@ var milestones = []string{
 	reachHeads, reachCompaction, reachStateTransfer, reachFallback, reachCrashInStart, reachFullDisk, reachByzantine, reachLearner,
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
 	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
-	reachDeadline, reachIndex, reachRepeat, reachLongAnswer, reachProvenAnswer, reachProvenByDevices, reachProvenEvents,
+	reachDeadline, reachFirstTime, reachIndex, reachRepeat, reachLongAnswer, reachProvenAnswer, reachProvenByDevices, reachProvenEvents,
 }
 
 // settleTime is how long the cluster may take for each step of its recovery.

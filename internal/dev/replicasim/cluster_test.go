@@ -51,15 +51,16 @@ type cluster struct {
 
 	promptPieces atomic.Bool // config.Relay is suspended
 
-	again       uint64      // the highest pbft.Config.Again that was deployed
-	version     uint32      // the highest version that was deployed
-	oldest      uint32      // the oldest version that new members support
-	dropped     bool        // a program without version 0 was deployed
-	heldSince   sync.Map    // the name of each hold, and the time at which a replica first executed it
-	miscomputed atomic.Bool // a wrong program has executed opTricky
-	unfixable   message.Seq // a fix cannot undo wrong results up to this block (spec C6)
-	highestBase message.Seq // the highest snapshot from which a correct replica has begun the current generation
-	accepted    message.Seq // the highest snapshot that the operator has accepted
+	again       uint64                    // the highest pbft.Config.Again that was deployed
+	version     uint32                    // the highest version that was deployed
+	oldest      uint32                    // the oldest version that new members support
+	dropped     bool                      // a program without version 0 was deployed
+	firstAsked  atomic.Pointer[time.Time] // when a client's operation first asked for the time in edition 3
+	heldSince   sync.Map                  // the name of each hold, and the time at which a replica first executed it
+	miscomputed atomic.Bool               // a wrong program has executed opTricky
+	unfixable   message.Seq               // a fix cannot undo wrong results up to this block (spec C6)
+	highestBase message.Seq               // the highest snapshot from which a correct replica has begun the current generation
+	accepted    message.Seq               // the highest snapshot that the operator has accepted
 }
 
 // report is the outcome of a run. Its methods are safe for concurrent use.

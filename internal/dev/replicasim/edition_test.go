@@ -58,7 +58,11 @@ func drawEdition(seed uint64, s schedule) schedule {
 		return s
 	}
 	c.Envelopes = seed%7 < 5
-	c.Edition2 = seed%11 < 8
+	c.Edition2 = seed%11 < 9
+	c.Edition3 = seed%11 < 6
+	if c.Edition3 && c.Edition == fromStart && c.Level == message.NewestLevel() {
+		c.Level = message.FoundingLevel
+	}
 	var all []int
 	for i := range c.Replicas {
 		all = append(all, i)
@@ -68,7 +72,10 @@ func drawEdition(seed uint64, s schedule) schedule {
 }
 
 func (c *config) edition() int {
-	if c.Edition2 {
+	switch {
+	case c.Edition3:
+		return 3
+	case c.Edition2:
 		return 2
 	}
 	return 1
@@ -122,7 +129,9 @@ func (s *store) indexes() []kv.Index {
 func (s *store) adopt(tx *kv.Tx) {
 	c := s.model.cluster
 	if c.config.Edition == fromStart && tx.Version() == 0 || c.config.Edition == inUpgrade && tx.Version() == 1 {
-		tx.AdoptEdition(c.config.edition())
+		if c.config.Level < message.FoundingLevel {
+			tx.AdoptEdition(c.config.edition())
+		}
 		tx.Set(adoptedKey, fmt.Append(nil, uint64(tx.Block())))
 	}
 	if c.config.Envelopes {

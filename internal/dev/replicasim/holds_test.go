@@ -23,6 +23,7 @@ const (
 	reachFailedMigration = "(operation after a failed migration)"
 	reachLate            = "(operation that has overtaken a deadline)"
 	reachStale           = "(operation with an old time)"
+	reachFirstTime       = "(operation with the time of edition 3)"
 
 	holdPrefix = "hold/"
 )
@@ -65,8 +66,36 @@ func (s *store) noteLateness(tx *kv.Tx, e entry) {
 		}
 		break
 	}
-	if c.config.Fresh && tx.Now().Before(long) {
+	if c.config.Fresh && s.mayAskTime(tx) && tx.Now().Before(long) {
 		c.reach(reachStale)
+	}
+}
+
+// mayAskTime is false where edition 3 would fail the first question, because the block cannot postpone it.
+func (s *store) mayAskTime(tx *kv.Tx) bool {
+	return !s.inEdition3(tx) || s.block.Level >= message.BudgetLevel
+}
+
+func (s *store) inEdition3(tx *kv.Tx) bool {
+	return s.model.cluster.config.Edition3 && tx.Get(adoptedKey) != nil
+}
+
+// askTime lets some operations of edition 3 ask for the time. Whatever a Byzantine member reports, no client may see one
+// from before the first question (spec X14).
+func (s *store) askTime(tx *kv.Tx, op pbft.Op, e entry) {
+	c := s.model.cluster
+	if !s.inEdition3(tx) || !s.mayAskTime(tx) || op.Members.IndexOfKey(op.Client) >= 0 {
+		return
+	}
+	if e.Position%5 != 2 && !c.config.Fresh {
+		return
+	}
+	c.firstAsked.CompareAndSwap(nil, new(time.Now()))
+	first := *c.firstAsked.Load()
+	now := tx.Now()
+	c.reach(reachFirstTime)
+	if c.genesis.Origin == nil && now.Before(first.Add(-time.Second)) {
+		c.fail("time", "an operation in block %d sees the time %v, but the first one asked at %v", e.Block, now, first.UTC())
 	}
 }
 
@@ -171,6 +200,23 @@ func TestFalseClocksMoveNoDeadline(t *testing.T) {
 
 		require.True(t, passed(t, s, r))
 		require.Positive(t, r.reached[reachDeadline])
+	}
+}
+
+// The first readings must come from a quorum, because the Byzantine primary's may be a year old.
+func TestFalseClocksGiveNoOldFirstTime(t *testing.T) {
+	longtest.Slow(t)
+	load := action{Do: "load", N: 9}
+	for i := range falseWalls {
+		s := schedule{config{
+			Seed: uint64(4 * i), Replicas: 4, Interval: 8, Segment: 4 << 10, Level: message.FoundingLevel, App: appStore,
+			Edition: fromStart, Edition2: true, Edition3: true, Envelopes: i > 0, Byzantine: []int{0}, Behaviour: "censor",
+		}, []action{load, {Do: "power-failure", On: []int{1, 2, 3}}, load, {Do: "discard-database", On: []int{1}}}}
+
+		r := run(t, s)
+
+		require.True(t, passed(t, s, r))
+		require.Positive(t, r.reached[reachFirstTime])
 	}
 }
 

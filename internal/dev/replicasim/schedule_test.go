@@ -52,6 +52,7 @@ type config struct {
 
 	Edition   adoption `json:"edition,omitempty"`   // on package state
 	Edition2  bool     `json:"edition2,omitempty"`  // that edition is 2, and not 1
+	Edition3  bool     `json:"edition3,omitempty"`  // with Edition2, it is 3; at level 4, the rules adopt none
 	Envelopes bool     `json:"envelopes,omitempty"` // on package state and without Bursts, users sign the operations
 
 	Byzantine []int  `json:"byzantine,omitempty"` // ids from Replicas on are those of joiners

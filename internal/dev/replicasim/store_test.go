@@ -36,6 +36,9 @@ func drawStore(seed uint64, s schedule) schedule {
 		c.Holds, c.Fresh = seed%3 != 0, seed%3 == 2
 		return drawEdition(seed, s)
 	}
+	if s.config.Level == message.NewestLevel() && seed%3 == 0 { // to other applications, the two are alike
+		s.config.Level = message.FoundingLevel
+	}
 	return s
 }
 
@@ -137,6 +140,7 @@ func (s *store) apply(tx *kv.Tx, op pbft.Op) ([]byte, error) {
 	if note, ok := notes[e.Mark]; ok {
 		tx.Set("note", []byte{note})
 	}
+	s.askTime(tx, op, e)
 	s.hold(tx, e)
 	s.writeRow(tx, e)
 	s.verify(tx, op)

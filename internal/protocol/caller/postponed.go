@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -13,7 +14,14 @@ import (
 
 // errPostponed marks an operation until its call has the outcomes of all others. It is reported only if the call is
 // given up before that.
-var errPostponed = errors.New("client: the operation did not fit into the budget of its block, and was not executed; submit it again")
+var errPostponed = errors.New("client: the operation was postponed, and not executed; submit it again")
+
+// ErrGivenUp is the outcome of an operation whose caller has left, and that is still postponed after lingerMax.
+var ErrGivenUp = errors.New("client: the operation was not executed, because its blocks have kept postponing it; " +
+	"the cluster may be overloaded, or lack the clocks that the operation needs (see the problems at /status)")
+
+// lingerMax keeps an operation that no block will execute from holding up the later ones of its client permanently.
+const lingerMax = 10 * clock.Second
 
 // outcome is the result or error of an operation that an earlier request of its call has executed.
 type outcome struct {
@@ -51,11 +59,27 @@ func (x *Call) Executed() int {
 	return n
 }
 
+// dropLingering ends the first postponed operations of a call, as far as their callers have left long ago. It reports whether any
+// postponed ones remain.
+func (x *Call) dropLingering(now clock.Instant) (remains bool) {
+	for at := x.Executed(); at < len(x.ops); at++ {
+		o := x.ops[at]
+		if o.abandoned && o.lingering.IsZero() {
+			o.lingering = now
+		}
+		if !remains && o.abandoned && now.Sub(o.lingering) >= lingerMax {
+			x.failed[at] = ErrGivenUp
+		} else {
+			remains = true
+		}
+	}
+	return remains
+}
+
 // resubmit queues the postponed operations of a call, ahead of all that were submitted later. The client first lets its
 // other requests end. The oldest operation then leads its client's part of a block, and finds no unread results in the
 // reply cache, so the client's own load cannot starve it.
 func (c *Caller) resubmit(x *Call) {
-	c.cfg.Postponed(x)
 	for _, k := range c.certifying {
 		k.postponements++
 	}

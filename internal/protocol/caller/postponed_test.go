@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -172,4 +173,35 @@ func TestPostponementIsNoResult(t *testing.T) {
 
 	b.answer(2, forgotten)
 	require.Equal(t, size, b.resultBytes)
+}
+
+// An operation that every block postpones must not hold up the others once its caller has left (spec X15).
+func TestAbandonedOperationIsGivenUp(t *testing.T) {
+	b, x := alone(t, "stuck", "awaited", "stuck too")
+	postponeFor := func(d clock.Duration) {
+		b.now = b.now.Add(d)
+		b.agree(postponed(x, message.Postponement{}))
+		b.launched()
+	}
+	postponeFor(0)
+	postponeFor(lingerMax)
+	for _, i := range []int{0, 2} {
+		_, err := b.Cancel(x.Ops()[i], context.Canceled)
+		require.ErrorAs(t, err, new(*UnknownError))
+	}
+	postponeFor(0)
+	postponeFor(lingerMax - 1)
+	require.Equal(t, 3, x.req.Count())
+
+	postponeFor(1)
+	require.Equal(t, 2, x.req.Count())
+	b.agree(part(x, 0, "A"))
+	b.agree(postponed(x, message.Postponement{Executed: 1}))
+
+	require.True(t, x.Ended())
+	requireResult(t, "A", x.Ops()[1])
+	for _, i := range []int{0, 2} {
+		_, err := x.Ops()[i].Outcome()
+		require.ErrorIs(t, err, ErrGivenUp)
+	}
 }

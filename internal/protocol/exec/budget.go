@@ -28,9 +28,9 @@ type ChargeFilter func(position, written, result int) (int, int)
 // FilterCharges passes each charge in a *pbft.Block through a filter. Package pbft sets it, for package adversary.
 var FilterCharges func(block any, filter ChargeFilter)
 
-// Postpone postpones the current operation of a *pbft.Budget, and reports whether that is possible. Package pbft sets it,
-// for package state.
-var Postpone func(budget any) bool
+// AwaitTime postpones the current operation of a *pbft.Budget, because it needs the members' first clock readings. It reports
+// whether that is possible. Package pbft sets it, for package state.
+var AwaitTime func(budget any) bool
 
 // ReplyCache is the part of session.Table that a Budget reads.
 type ReplyCache interface {

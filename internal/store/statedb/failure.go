@@ -17,6 +17,9 @@ import (
 // ErrDamaged says that the database no longer has what was written to it.
 var ErrDamaged = errors.New("the database is damaged")
 
+// ErrRules marks a failure that is no fault of the database.
+var ErrRules = errors.New("the rules do not match the state")
+
 // Err returns the first failure.
 func (d *DB) Err() error {
 	if err := d.failure.Load(); err != nil {
@@ -37,6 +40,9 @@ func (d *DB) Fail(err error) error {
 	if errors.Is(err, ErrDamaged) {
 		symptom.Kind = remedy.Damaged
 		d.recordDamage() // first, because the process may end as soon as the failure is visible
+	}
+	if errors.Is(err, ErrRules) {
+		symptom.Kind = remedy.BrokenContract
 	}
 	d.failure.CompareAndSwap(nil, new(remedy.Mark(fmt.Errorf("state in %s: %w", d.dir, err), symptom)))
 	return d.Err()

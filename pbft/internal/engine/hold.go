@@ -35,14 +35,6 @@ type heldFrame struct {
 
 	size   int
 	client message.PublicKey
-	since  clock.Instant
-}
-
-// paced reports whether a frame waits because the store would only postpone it again. Without clocks, its client would
-// otherwise have blocks ordered in a loop. The wait is limited, so that the client can give up the operation.
-func (e *Engine) paced(f *heldFrame) bool {
-	a := e.Exec.Agenda()
-	return a != nil && a.Waiting[f.client] && e.Clock.Now().Sub(f.since) < readings.Patience
 }
 
 // TakeDemand reports whether requests of clients have arrived or waited since its last call, and whether a hold needs a
@@ -66,8 +58,8 @@ func (e *Engine) holdBack(v message.Verified, m *message.Requests, size int) boo
 	if first < 0 {
 		return false
 	}
-	f := heldFrame{Verified: v, size: size, client: m.List[first].Client, since: e.Clock.Now()}
-	if !e.mustHold() && !e.paced(&f) {
+	f := heldFrame{Verified: v, size: size, client: m.List[first].Client}
+	if !e.mustHold() && !e.Exec.AwaitsTime(f.client) {
 		return false
 	}
 	e.Measures.HeldRequests.Add(int64(len(m.List)))
@@ -150,19 +142,19 @@ func (e *Engine) releaseHeld() {
 	}
 }
 
-// takeHeld removes the held frames that are not paced, and reports whether others remain.
+// takeHeld removes the held frames except those whose clients await the first readings, and reports whether any remain.
 func (e *Engine) takeHeld() (frames []heldFrame, more bool) {
 	h := &e.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var paced []heldFrame
+	var waiting []heldFrame
 	for _, f := range h.frames {
-		if e.Err() == nil && e.paced(&f) {
-			paced = append(paced, f)
+		if e.Err() == nil && e.Exec.AwaitsTime(f.client) {
+			waiting = append(waiting, f)
 		} else {
 			frames = append(frames, f)
 		}
 	}
-	h.frames = paced
-	return frames, paced != nil
+	h.frames = waiting
+	return frames, waiting != nil
 }

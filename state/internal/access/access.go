@@ -71,6 +71,11 @@ type View interface {
 	Lists(index Index) bool
 	// Notice tells the store that the rules have an index, for its problems and trials. It changes no outcome.
 	Notice(index Index)
+	// FirstUse reports whether the store is asked about an index for the first time. It is false unless the genesis has
+	// founded the state's edition, because an older history may have lived with a faulty index.
+	FirstUse(index Index) bool
+	// Stop stops the replica for a mistake in the rules, even if they recover. It does not return.
+	Stop(err error)
 	// Deployment returns the name for which users must sign, or "".
 	Deployment() string
 	// HighestNonce returns the highest nonce that a user has used, or 0.
