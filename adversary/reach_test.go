@@ -42,7 +42,7 @@ func TestDefaultRunsReachTheProduct(t *testing.T) {
 	longtest.Slow(t)
 	check := func(t *testing.T, summary string, runs int) {
 		require.Regexp(t, fmt.Sprintf("^%d runs", runs), summary)
-		require.GreaterOrEqual(t, runsWith(t, summary, "a start at the newest"), runs/2)
+		require.GreaterOrEqual(t, runsWith(t, summary, "a start at feature level 4"), runs/2)
 		require.GreaterOrEqual(t, runsWith(t, summary, "a snapshot installed"), runs/10)
 		require.Positive(t, runsWith(t, summary, "a change of members"))
 		require.Less(t, runsWith(t, summary, "a restart"), runs)
