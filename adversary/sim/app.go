@@ -59,7 +59,7 @@ func (h *host) newExecutor() *executor {
 	x.bound.Resolve(x.app)
 	x.bound.Query, x.bound.OrderQueries, x.bound.Versions = x.query, true, x.versions
 	x.bound.Events = x
-	x.bound.Execute = failingOnPanic(x.bound.Execute)
+	x.bound.Execute = h.notingWaits(failingOnPanic(x.bound.Execute))
 	x.Executor = exec.New(exec.Config{
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(), InitialData: w.genesis.InitialData,
 		Interval: w.genesis.Interval, Sessions: sessions, Alone: w.programs != nil && w.programs.alone && session.ProgramOf(x.app).Newest > 0,

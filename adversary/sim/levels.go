@@ -99,11 +99,11 @@ func (g *gen) drawLevels() {
 	}
 }
 
-// drawFounding makes half of the clusters that would begin at level 3 new ones. The engine treats both levels alike, except
+// drawFounding makes most of the clusters that would begin at level 3 new ones. The engine treats both levels alike, except
 // that only the lower one could be made to rise.
 func (g *gen) drawFounding() {
 	l := &g.s.Levels
-	drawn := g.o.Foundings == AllClusters && l.First == message.NewestLevel() && chance(g.src, "new", 50)
+	drawn := g.o.Foundings == AllClusters && l.First == message.NewestLevel() && chance(g.src, "new", 85)
 	if drawn || g.o.Foundings == NewClusters {
 		l.First = message.FoundingLevel
 	}
@@ -113,7 +113,7 @@ func (g *gen) drawFounding() {
 func (g *gen) attackLevel4() {
 	s := &g.s
 	free := len(s.Byzantine) > 0 && g.goal == nil && len(g.o.Behaviours) == 0
-	if free && s.Levels.First < message.FoundingLevel && chance(g.src, "level-4", 8) {
+	if free && s.Levels.First < message.FoundingLevel && chance(g.src, "level-4", 12) {
 		s.Byzantine[0].Behaviour = "compose(" + s.Byzantine[0].Behaviour + ",level-4)"
 	}
 }

@@ -55,7 +55,8 @@ type memberLoad struct {
 	last   map[int]memberRequest
 	clock  time.Time // that the members read for an application on package state
 
-	jumpPercent uint64 // the chance that a reading moves the clock to the next deadline; 0 for the default
+	askedIn     message.Seq // see notingWaits
+	jumpPercent uint64      // the chance that a reading moves the clock to the next deadline; 0 for the default
 }
 
 // memberRequest is the last request that a member has submitted.

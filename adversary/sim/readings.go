@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/base/readings"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // WithInitialData sets the initial data of the genesis.
@@ -63,10 +65,22 @@ func (h *host) dueReading() []byte {
 	return due
 }
 
-// awaitsReadings reports whether a correct store has postponed an operation until a quorum has read its clocks (spec X14).
+// notingWaits records the first block that postpones an operation until a quorum has read its clocks (spec X14).
+func (h *host) notingWaits(execute func(exec.Batch) [][]byte) func(exec.Batch) [][]byte {
+	m := &h.w.members
+	var seq message.Seq
+	note := func(message.PublicKey) { m.askedIn = cmp.Or(m.askedIn, seq) }
+	return func(b exec.Batch) [][]byte {
+		seq = b.Point.Seq
+		b.OnAwaitTime = note
+		return execute(b)
+	}
+}
+
+// awaitsReadings reports whether such a block has been executed, and no correct store has those readings yet.
 func (w *World) awaitsReadings() bool {
-	return slices.ContainsFunc(w.hosts, func(h *host) bool {
+	return w.members.askedIn > 0 && !slices.ContainsFunc(w.hosts, func(h *host) bool {
 		s := h.timedStore()
-		return s != nil && len(s.Agenda().Waiting) > 0
+		return s != nil && s.Agenda().Answered >= w.members.askedIn
 	})
 }

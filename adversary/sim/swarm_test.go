@@ -169,7 +169,7 @@ func TestSharesOfRuns(t *testing.T) {
 	}
 
 	for name, least := range map[string]float64{
-		"small": 0.9, "newest": 0.6, "level 3": 0.25, "level 4": 0.25, "attack on level 4": 0.01, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01,
+		"small": 0.9, "newest": 0.6, "level 3": 0.08, "level 4": 0.5, "attack on level 4": 0.01, "healthy network": 0.45, "Byzantine primary": 0.3, "two faulty": 0.01,
 	} {
 		require.Greater(t, count[name]/seeds, least, name)
 	}

@@ -29,8 +29,9 @@ type actor struct {
 	seq     message.Seq // of the last block
 	budget  *budget     // refuses a charge in the current block; nil outside that trial
 
-	postponed []int // the positions of those operations in the last block
-	restarted bool
+	postponed  []int // the positions of those operations in the last block
+	awaitsTime bool  // a block has postponed an operation until the members have read their clocks
+	restarted  bool
 }
 
 // Functions that a report names like methods.
@@ -138,6 +139,7 @@ func (a *actor) batch(ops []step) exec.Batch {
 	if a.budget != nil {
 		b.Cache = a.budget
 	}
+	b.OnAwaitTime = func(message.PublicKey) { a.awaitsTime = true }
 	b.OnStore = func(store any, budgeted bool) {
 		storeprobe.FailOnPanic(store)
 		if budgeted && a.budget != nil {

@@ -19,8 +19,7 @@ func (s *search) withReadings(blocks [][]Op) [][]Op {
 		for i, block := range blocks {
 			ops := slices.DeleteFunc(slices.Clone(block), func(op Op) bool { return op.Query })
 			a.performAll(newScript([][]Op{ops}, 0))
-			agenda := storeprobe.Of(a.app).Agenda()
-			if agenda == nil || len(agenda.Waiting) == 0 {
+			if !a.awaitsTime {
 				continue
 			}
 			var again []Op
