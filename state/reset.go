@@ -43,7 +43,7 @@ func resetCommand(program *cli.Program, own *flag.FlagSet) *cobra.Command {
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if err := cli.RefuseReleasedData(string(n.Settings.Log)); err != nil {
+			if err := cli.RefuseReleasedData(n); err != nil {
 				return exit(cmd, cli.ExitFailed, err)
 			}
 			return exit(cmd, cli.ExitFailed, reset.Run(cmd.Context(), cmd.OutOrStdout(), n, o))

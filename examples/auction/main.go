@@ -16,9 +16,7 @@ var rules = state.Config{
 }
 
 func migrate(tx *state.Tx) error {
-	tx.AdoptEdition(2)
 	tx.RequireSignatures(strings.TrimSpace(string(tx.InitialData()))) // names the deployment
-	tx.RequireFreshNow()
 	return nil
 }
 

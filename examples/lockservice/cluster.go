@@ -33,7 +33,7 @@ func startCluster(dir, name string) (*cluster, error) {
 	var keys []*crypto.PrivateKey
 	var ports []net.Listener
 	var text strings.Builder
-	fmt.Fprintf(&text, "name = %q\ninterval = 128\n", name)
+	fmt.Fprintf(&text, "name = %q\ninterval = 128\nlevel = %d\n", name, message.FoundingLevel)
 	for i := range 4 {
 		key, err := crypto.Generate(rand.Reader)
 		if err != nil {

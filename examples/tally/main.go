@@ -20,11 +20,6 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) { // an error would discard
 
 func query(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil }
 
-func migrate(tx *state.Tx) error { // runs before the first operation
-	tx.AdoptEdition(2) // the newest behaviour of package state
-	return nil
-}
-
-var rules = state.Config{Apply: apply, Query: query, Migrate: migrate}
+var rules = state.Config{Apply: apply, Query: query}
 
 func main() { twothirds.Main(state.Opener(rules)) }

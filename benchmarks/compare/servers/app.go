@@ -8,12 +8,7 @@ import (
 )
 
 // rules are the key-value application.
-var rules = state.Config{Apply: apply, Query: query, Migrate: migrate}
-
-func migrate(tx *state.Tx) error {
-	tx.AdoptEdition(1)
-	return nil
-}
+var rules = state.Config{Apply: apply, Query: query}
 
 // apply stores an entry.
 func apply(tx *state.Tx, op pbft.Op) ([]byte, error) {

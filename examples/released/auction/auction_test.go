@@ -14,8 +14,11 @@ import (
 	"github.com/twothirds-bft/twothirds/state/table"
 )
 
+// deployed describes the clusters that these rules have run on.
+var deployed = statetest.Test{InitialData: "auction.example.com", Level3: true}
+
 func TestReserveBeginsInVersion2(t *testing.T) {
-	s := statetest.Open(t, rules, "auction.example.com")
+	s := deployed.Open(t, rules)
 	for version, want := range []error{nil, nil, errLow} {
 		if version > 0 {
 			s.NextVersion()
@@ -30,7 +33,7 @@ func TestReserveBeginsInVersion2(t *testing.T) {
 }
 
 func TestAnnouncementsBeginInVersion2(t *testing.T) {
-	s := statetest.Open(t, rules, "auction.example.com")
+	s := deployed.Open(t, rules)
 	for version := range 3 {
 		if version > 0 {
 			s.NextVersion()

@@ -94,5 +94,7 @@ func TestRules(t *testing.T) { statetest.Check(t, rules, test) }
 func TestUpgrade(t *testing.T) {
 	released := rules
 	released.NewestVersion = 0
-	statetest.Upgrade(t, released, rules, test)
+	deployed := test
+	deployed.Level3 = true // TestRules has a new cluster
+	statetest.Upgrade(t, released, rules, deployed)
 }

@@ -1,5 +1,5 @@
-// Command tally is the README's program of releases 0.4 to 0.7, and opens their data. It has edition 0, in which one
-// panic stops the cluster. For a new service, begin with examples/tally.
+// Command tally is the README's program of releases 0.4 to 0.7, and opens their data. That data has edition 0.
+// For a new service, begin with examples/tally.
 package main
 
 import (

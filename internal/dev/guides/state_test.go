@@ -54,7 +54,6 @@ func TestSignedOperation(t *testing.T) {
 	longtest.Slow(t)
 	rules := state.Config{
 		Migrate: func(tx *state.Tx) error {
-			tx.AdoptEdition(2)
 			tx.RequireSignatures("auction.example.com")
 			return nil
 		},

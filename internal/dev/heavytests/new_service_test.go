@@ -109,6 +109,6 @@ func awaitVersion(t *testing.T, dir string, version int) {
 		var status struct{ Version, Edition int }
 		require.NoError(t, json.NewDecoder(res.Body).Decode(&status))
 		require.Equal(t, version, status.Version)
-		require.Equal(t, 2, status.Edition)
+		require.Equal(t, 3, status.Edition)
 	}, time.Minute, 100*time.Millisecond)
 }

@@ -52,7 +52,6 @@ var effects = table.New("effects", func(e effect) uint64 { return e.ID })
 // all others but "burst".
 var effectRules = state.Config{
 	Migrate: func(tx *state.Tx) error {
-		tx.AdoptEdition(1)
 		tx.RequireSignatures("test")
 		return nil
 	},

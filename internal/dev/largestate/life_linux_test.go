@@ -48,10 +48,6 @@ func TestMain(m *testing.M) {
 			}
 			return nil, nil
 		},
-		Migrate: func(tx *state.Tx) error {
-			tx.AdoptEdition(2)
-			return nil
-		},
 		Query: func(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil },
 	}
 	twothirds.Main(func(dir string) (pbft.Config, error) {

@@ -54,12 +54,11 @@ func TestIndexListsEveryExample(t *testing.T) {
 	require.ElementsMatch(t, slices.Compact(dirs), listed(read(t, root, "examples/README.md")))
 }
 
-// A service that readers copy adopts the newest edition before anything else, and has no versions or hidden setup.
+// A service that readers copy gets its edition from the genesis, and has no versions or hidden setup.
 func TestServicesToCopyAreFirstReleases(t *testing.T) {
 	_, group, _ := strings.Cut(read(t, root, "examples/README.md"), "## Services to copy\n")
 	group, _, _ = strings.Cut(group, "\n## ")
 	require.ElementsMatch(t, slices.Collect(maps.Keys(examples)), listed(group))
-	newest := regexp.MustCompile(`const newestEdition = (\d+)`).FindStringSubmatch(read(t, root, "state/edition.go"))[1]
 
 	for _, name := range listed(group) {
 		files, err := filepath.Glob(filepath.Join(root, "examples", name, "*.go"))
@@ -71,9 +70,7 @@ func TestServicesToCopyAreFirstReleases(t *testing.T) {
 			}
 		}
 
-		require.Contains(t, program, "Migrate: migrate", name)
-		require.Regexp(t, `\nfunc migrate\(.*\n\ttx\.AdoptEdition\(`+newest+`\)`, program, name)
-		require.NotRegexp(t, `func init\(|since:|Since\(|Version\b`, program, name)
+		require.NotRegexp(t, `AdoptEdition|RequireFreshNow|func init\(|since:|Since\(|Version\b`, program, name)
 	}
 }
 
@@ -83,5 +80,5 @@ func TestReadmeHasThePrograms(t *testing.T) {
 
 	require.Equal(t, program, codeBlock(t, "README.md", "go", "func main"))
 	require.Equal(t, read(t, root, "examples/tally/main_test.go"), codeBlock(t, "README.md", "go", "func TestTally"))
-	require.LessOrEqual(t, strings.Count(program, "\n"), 30)
+	require.LessOrEqual(t, strings.Count(program, "\n"), 25)
 }

@@ -64,9 +64,7 @@ var rules = state.Config{
 	Query:        query,
 	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil },
 	Migrate: func(tx *state.Tx) error {
-		tx.AdoptEdition(2)
 		tx.RequireSignatures(deployment)
-		tx.RequireFreshNow()
 		tx.KeepEvents(eventsKept, 16<<20)
 		return nil
 	},

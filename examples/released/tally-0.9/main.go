@@ -1,0 +1,30 @@
+// Command tally-0.9 is the README's program of releases 0.8 and 0.9, and opens their data. For a new service, begin with examples/tally.
+package main
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/state"
+)
+
+func apply(tx *state.Tx, op pbft.Op) ([]byte, error) { // an error would discard the writes
+	name := string(op.Data)
+	n, _ := strconv.ParseUint(string(tx.Get(name)), 10, 64) // 0 for a new name
+	count := fmt.Append(nil, n+1)
+	tx.Set(name, count)
+	return count, nil
+}
+
+func query(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil }
+
+func migrate(tx *state.Tx) error { // runs before the first operation
+	tx.AdoptEdition(2) // the newest behaviour of package state
+	return nil
+}
+
+var rules = state.Config{Apply: apply, Query: query, Migrate: migrate}
+
+func main() { twothirds.Main(state.Opener(rules)) }
