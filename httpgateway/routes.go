@@ -93,7 +93,7 @@ func (x *exchange) requireOwnMachine() *problem {
 		return forbidden.with("without authentication, the gateway serves only its own machine")
 	}
 	if err := origin.CheckHost(x.r, x.g.cfg.AllowedHosts); err != nil {
-		return forbidden.with("%v, and let the proxy authenticate its callers; or use --tokens instead", err)
+		return forbidden.with("%v; that proxy must then authenticate its callers", err)
 	}
 	return nil
 }

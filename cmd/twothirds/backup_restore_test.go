@@ -191,6 +191,21 @@ func TestRestoreForSeparateHosts(t *testing.T) {
 	}
 }
 
+func TestRestoreBeyondLoopbackListsItsClients(t *testing.T) {
+	emptyBackup(t)
+
+	says(t, 0, "backup restore net.backup --genesis net/genesis.toml --out next --hosts a,b,c,d", "--client-key next/operator.pem")
+
+	n, err := setup.ReadNode("next/replica3/node.toml")
+	require.NoError(t, err)
+	require.Len(t, n.Clients().Keys, 2)
+	for _, file := range []string{"next/operator.pem", "next/gateway/key.pem"} {
+		key, err := setup.ReadPublicKey(file)
+		require.NoError(t, err)
+		require.True(t, n.Clients().Keys[key], file)
+	}
+}
+
 // The key-value store would execute another application's operations without complaint, and get another state.
 func TestRestoreNamesTheOldClustersProgram(t *testing.T) {
 	emptyBackup(t)

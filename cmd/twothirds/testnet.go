@@ -162,9 +162,6 @@ func (c *testnetConfig) write() error {
 	if err := t.Write(); err != nil {
 		return err
 	}
-	if t.Exposed() {
-		c.operatorKey = t.OperatorKey()
-	}
 	if err := t.ShareGenesis(dir); err != nil {
 		return err
 	}
@@ -193,6 +190,9 @@ func (c *testnetConfig) place(t *setup.Testnet) error {
 		t.Listen, t.Admin = append(t.Listen, listen), append(t.Admin, admin)
 	}
 	c.addresses = t.Listen
+	if t.Exposed() {
+		c.operatorKey = t.OperatorKey()
+	}
 	return c.checkPorts(most)
 }
 

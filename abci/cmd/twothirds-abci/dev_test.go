@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/cometbft/cometbft/types"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -41,6 +43,28 @@ func TestDevelopmentNodeKeepsItsChain(t *testing.T) {
 		require.Contains(t, node.String(), "tolerates no fault")
 		require.Zero(t, node.interrupt())
 	}
+}
+
+func TestNodeAnswersAtListedHosts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	address := local(freePorts(t, 1))
+	node := background(t, "node --dev=net --app kvstore --allow-host proxy.example --rpc "+address)
+	awaitChain(t, "http://"+address)
+	files, err := twothirds.ReadNode("net/replica0/node.toml")
+	require.NoError(t, err)
+
+	for _, url := range []string{address + "/health", files.Admin + "/livez"} {
+		for host, want := range map[string]int{"proxy.example": http.StatusOK, "other.example": http.StatusForbidden} {
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+url, nil)
+			require.NoError(t, err)
+			req.Host = host
+			res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+			require.NoError(t, err)
+			require.NoError(t, res.Body.Close())
+			require.Equal(t, want, res.StatusCode, "%s at %s", url, host)
+		}
+	}
+	require.Zero(t, node.interrupt())
 }
 
 // A supervisor does not restart a replica after the status 1.

@@ -24,6 +24,9 @@ func CheckCaller(r *http.Request, hosts []string) error {
 	if Cross(r) {
 		return errPage
 	}
+	if r.Host == "" { // some load balancers send such probes, and no browser does
+		return nil
+	}
 	return CheckHost(r, hosts)
 }
 
@@ -36,12 +39,11 @@ func Cross(r *http.Request) bool {
 	return new(http.CrossOriginProtection).Check(&http.Request{Method: http.MethodPost, Host: r.Host, Header: r.Header}) != nil
 }
 
-// CheckHost returns an error unless a request names loopback or one of the hosts. A request without a name passes,
-// because some load balancers send such probes, and no browser does.
+// CheckHost returns an error unless a request names loopback or one of the hosts.
 func CheckHost(r *http.Request, hosts []string) error {
 	name := hostName(r.Host)
 	listed := slices.ContainsFunc(hosts, func(host string) bool { return strings.EqualFold(strings.Trim(host, "[]"), name) })
-	if r.Host == "" || listed || Loopback(r.Host) {
+	if listed || Loopback(r.Host) {
 		return nil
 	}
 	return fmt.Errorf("this port answers only at localhost or a loopback address; if a proxy passes the name %.100q on, list it with --allow-host", name)
