@@ -69,7 +69,7 @@ func (t *Time) Tick(op pbft.Op) bool {
 	if op.Members != nil && (op.Members.Epoch() > 0 || t != nil && t.restored) {
 		t.follow(op.Members)
 	}
-	reading, ok := parse(op.Data)
+	reading, ok := readings.ParseAtLeast(op.Data)
 	return ok && t.take(op.Client, reading)
 }
 
@@ -232,31 +232,13 @@ func (t *Time) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// form is the layout of a reading. It is text, so that it is legible wherever operations are shown.
-const form = "agreed.Time is at least 2006-01-02T15:04:05.000000000Z"
-
 // Reading returns the operation by which a member reports that the time is at least at. Start submits these operations.
 // Use Reading in tests, with a member's key in pbft.Op.Client.
-func Reading(at time.Time) []byte { return readings.Time(readings.Nanos(at)).AppendFormat(nil, form) }
+func Reading(at time.Time) []byte { return readings.AtLeast(at) }
 
 // IsReading reports whether op has the format of a reading. An application that implements pbft.Admitter or
-// pbft.ClientAdmitter must admit such operations. A program must not pass them from its users to Replica.Submit,
-// because they would count as this member's readings.
+// pbft.ClientAdmitter must admit such operations. Replica.Submit refuses them.
 func IsReading(op []byte) bool {
-	_, ok := parse(op)
+	_, ok := readings.ParseAtLeast(op)
 	return ok
-}
-
-// parse accepts only the exact layout. What time.Parse accepts may differ between the members' versions of Go.
-func parse(op []byte) (ns uint64, ok bool) {
-	if len(op) != len(form) {
-		return 0, false
-	}
-	for i, c := range op {
-		if f := form[i]; c != f && (f < '0' || f > '9' || c < '0' || c > '9') {
-			return 0, false
-		}
-	}
-	at, err := time.Parse(form, string(op))
-	return readings.Nanos(at), err == nil
 }

@@ -67,6 +67,7 @@ func TestAbort(t *testing.T) {
 					cfg.Application = abortingDurable{open(disk, 1), a}
 				default:
 					cfg.Application, cfg.KeepBytes = &abortingSnapshotter{aborter: a}, 1
+					cfg.SkipSnapshotTest = true
 				}
 			}, func(t *testing.T, c *cluster) {
 				c.startAll()

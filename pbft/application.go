@@ -15,7 +15,8 @@ import (
 // wait for them returns ErrReentrant.
 //
 // An Application without further methods is volatile: it starts empty, and the replica executes the whole log before it
-// votes (spec X7). A Snapshotter starts from a snapshot instead, and a Durable application from its own storage.
+// votes. Start fails if it has kept a state (spec X7). A Snapshotter starts from a snapshot instead, and a Durable
+// application from its own storage.
 type Application interface {
 	// Execute applies the operations of one decided block in order and returns one result for each. Duplicates and
 	// operations of expired sessions have been removed. A result that is longer than the queue to a client
@@ -27,8 +28,8 @@ type Application interface {
 	// a later operation of the same block must not overwrite one.
 	Execute(b *Block) [][]byte
 
-	// Digest returns a hash of the state after the last Execute. It is called at each checkpoint, so it should be
-	// incremental: its cost must not grow with the state (spec C3).
+	// Digest returns a hash of the state after the last Execute, or of the initial state. It is called at each
+	// checkpoint, so it should be incremental: its cost must not grow with the state (spec C3).
 	Digest() Digest
 }
 
@@ -58,7 +59,7 @@ type ClientAdmitter interface {
 	//
 	// AdmitClient is called concurrently with itself and with Execute, and again for each retransmission, even of an
 	// operation that was executed. It must be fast, must not modify or keep op, and must not call the replica. A panic
-	// on a client's request stops the replica with ErrApplication. If the application embeds a state.Store, it is a rejection.
+	// is a rejection, so release locks with defer.
 	AdmitClient(client message.PublicKey, op []byte) error
 }
 

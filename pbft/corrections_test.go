@@ -133,6 +133,7 @@ func TestAllGoOnFromCutLogs(t *testing.T) {
 		return func(cfg *pbft.Config) {
 			sell(versions)(cfg)
 			cfg.Application, cfg.KeepBytes = &snapshotShop{*cfg.Application.(*shop)}, 4<<10
+			cfg.SkipSnapshotTest = true
 		}
 	}
 	inBubble(t, 4, keeping("2211"), func(t *testing.T, c *cluster) {

@@ -115,6 +115,7 @@ func TestApplicationAhead(t *testing.T) {
 func TestDurableLogIsCompactedBetweenTables(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = storing{open(&image{}, 1)}, 4<<10
+		cfg.SkipSnapshotTest = true
 	}, func(t *testing.T, c *cluster) {
 		c.genesis.Interval = 1
 		c.startAll()

@@ -23,6 +23,7 @@ func keeping(t *testing.T, n int, bytes int64, f func(t *testing.T, c *cluster, 
 	inBubble(t, n, func(cfg *pbft.Config) {
 		app := &snapshotting{}
 		apps[cfg.Self], cfg.Application, cfg.KeepBytes = app, app, bytes
+		cfg.SkipSnapshotTest = true
 	}, func(t *testing.T, c *cluster) { f(t, c, apps) })
 }
 
@@ -102,6 +103,7 @@ func TestDurableStateFromOthers(t *testing.T) {
 	disks := []*image{{}, {}, {}, {}}
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = storing{open(disks[cfg.Self], 4)}, 4<<10
+		cfg.SkipSnapshotTest = true
 	}, func(t *testing.T, c *cluster) {
 		c.startAll()
 		c.blocks(0, 20)
@@ -210,6 +212,7 @@ func TestPowerFailsOnTheWayToAState(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		apps[cfg.Self] = &heavy{}
 		cfg.Application, cfg.KeepBytes = apps[cfg.Self], 4<<10
+		cfg.SkipSnapshotTest = true
 	}, func(t *testing.T, c *cluster) {
 		c.genesis.OpBytes = 600 << 10
 		c.startAll()
@@ -273,6 +276,7 @@ func TestNoCertificateNoCut(t *testing.T) {
 	longtest.Slow(t)
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		cfg.Application, cfg.KeepBytes = &snapshotting{}, 4<<10
+		cfg.SkipSnapshotTest = true
 		if cfg.Self == 0 {
 			cfg.Log = uncertified{cfg.Log.(*memlog.Log)}
 		}

@@ -3,6 +3,7 @@ package pbft_test
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -114,38 +115,38 @@ func TestUnsupportedVersionKeepsTheState(t *testing.T) {
 	})
 }
 
-// panicsInAdmit is an application whose AdmitClient panics.
-type panicsInAdmit struct {
+// exitsInAdmit is an application whose AdmitClient ends its goroutine.
+type exitsInAdmit struct {
 	snapshotting
 
-	panicked, savedAfterwards atomic.Bool
+	exited, savedAfterwards atomic.Bool
 }
 
-func (a *panicsInAdmit) AdmitClient(_ message.PublicKey, op []byte) error {
-	if string(op) == "panic" {
-		a.panicked.Store(true)
-		panic("in the hook")
+func (a *exitsInAdmit) AdmitClient(_ message.PublicKey, op []byte) error {
+	if string(op) == "exit" {
+		a.exited.Store(true)
+		runtime.Goexit()
 	}
 	return nil
 }
 
-func (a *panicsInAdmit) Snapshot(w io.Writer) error {
-	a.savedAfterwards.Store(a.panicked.Load())
+func (a *exitsInAdmit) Snapshot(w io.Writer) error {
+	a.savedAfterwards.Store(a.exited.Load())
 	return a.snapshotting.Snapshot(w)
 }
 
-// An application that has panicked in AdmitClient may still hold its locks, so it is not asked for a last snapshot
+// An application whose AdmitClient has not returned may still hold its locks, so it is not asked for a last snapshot
 // (spec C8).
-func TestNoLastSnapshotAfterAPanicInAdmitClient(t *testing.T) {
-	var apps []*panicsInAdmit
-	c := &compacting{newApp: func() pbft.Application { apps = append(apps, &panicsInAdmit{}); return apps[len(apps)-1] }}
+func TestNoLastSnapshotAfterAnExitInAdmitClient(t *testing.T) {
+	var apps []*exitsInAdmit
+	c := &compacting{newApp: func() pbft.Application { apps = append(apps, &exitsInAdmit{}); return apps[len(apps)-1] }}
 	c.run(t, func(t *testing.T) {
 		c.compact(1)
 		client := newRemote(t, c.cluster)
 		session := client.open(0)
 		c.rest()
 		c.deleteFiles(0, "")
-		client.send(0, message.Request{Session: session, Number: 1, Awaited: 1, Op: []byte("panic")})
+		client.send(0, message.Request{Session: session, Number: 1, Awaited: 1, Op: []byte("exit")})
 		<-c.reps[0].Done()
 		for _, app := range apps {
 			require.False(t, app.savedAfterwards.Load())

@@ -40,6 +40,7 @@ func TestBlockedCompactionIsAProblem(t *testing.T) {
 	tune := func(cfg *pbft.Config) {
 		if int(cfg.Self) < able {
 			cfg.Application, cfg.KeepBytes = new(snapshotting), 64<<10
+			cfg.SkipSnapshotTest = true
 		}
 	}
 	inBubble(t, 4, tune, func(t *testing.T, c *cluster) {

@@ -40,6 +40,7 @@ type compacting struct {
 	output  [4]lines
 	newApp  func() pbft.Application
 	scratch bool
+	careful bool // SkipSnapshotTest is not set, even without scratch
 	again   uint64
 	accept  message.Seq
 	every   int // blocks between snapshots; with 16, each is certified before the next, and all replicas choose the same
@@ -60,6 +61,7 @@ func (c *compacting) configure(cfg *pbft.Config) {
 	cfg.Application, cfg.KeepBytes, cfg.Program = newApp(), 1<<10, "test"
 	cfg.Again, cfg.AcceptSnapshot = c.again, c.accept
 	cfg.SnapshotEvery = c.every
+	cfg.SkipSnapshotTest = !c.scratch && !c.careful
 	if c.scratch {
 		cfg.Scratch = func() (pbft.Application, error) { return newApp(), nil }
 	}
@@ -213,7 +215,7 @@ func TestSnapshotVerifier(t *testing.T) {
 		"scratch": {other: newLossy, scratch: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &compacting{newApp: func() pbft.Application { return &verifying{other: test.other} }, scratch: test.scratch}
+			c := &compacting{newApp: func() pbft.Application { return &verifying{other: test.other} }, scratch: test.scratch, careful: true}
 			c.run(t, func(t *testing.T) {
 				if test.failure == "" {
 					c.compact(1)
@@ -225,25 +227,36 @@ func TestSnapshotVerifier(t *testing.T) {
 				require.Equal(t, test.failure == "", len(c.files(0, "certificate-")) > 0)
 				require.Equal(t, test.failure == "", room.First > 1)
 				require.Contains(t, room.Unrestorable, test.failure)
-				require.Empty(t, c.output[0].about("Config.Scratch"))
 			})
 		})
 	}
 }
 
-// A replica warns once if it compacts its log without Scratch, however often it compacts.
-func TestCompactionWithoutScratchWarnsOnce(t *testing.T) {
+// Without a test of its snapshots, a replica keeps its log and says so, until it gets a test or its operator does without
+// (spec C3).
+func TestUntestedSnapshotsCompactNothing(t *testing.T) {
 	longtest.Slow(t)
-	for scratch, warnings := range map[bool]int{false: 1, true: 0} {
-		t.Run(fmt.Sprintf("scratch %v", scratch), func(t *testing.T) {
-			c := &compacting{newApp: newFaithful, scratch: scratch}
+	for name, cure := range map[string]func(*compacting){
+		"Scratch":          func(c *compacting) { c.scratch = true },
+		"SkipSnapshotTest": func(c *compacting) { c.careful = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &compacting{newApp: newFaithful, careful: true}
 			c.run(t, func(t *testing.T) {
-				c.compact(1)
-				c.compact(c.reps[0].Status().Room.First)
-				for i, r := range c.reps {
-					require.Len(t, c.output[i].about("level=WARN.*Config.Scratch"), warnings)
-					require.Empty(t, r.Status().Room.Unrestorable)
+				c.blocks(0, 70)
+				c.rest()
+				for _, r := range c.reps {
+					require.Equal(t, message.Seq(1), r.Status().Room.First)
+					require.Regexp(t, `^\[{compaction .*`+name, fmt.Sprint(r.Status().Problems))
 				}
+
+				cure(c)
+				for i := range c.reps {
+					c.restart(i)
+				}
+				c.compact(1)
+				c.rest()
+				require.Empty(t, c.problemKinds(0))
 			})
 		})
 	}

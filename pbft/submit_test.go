@@ -187,6 +187,8 @@ func TestSubmitRefused(t *testing.T) {
 		require.ErrorContains(t, err, "101 bytes, limit 100")
 		_, err = c.reps[0].Submit(t.Context(), []byte("twothirds clock reading: 1 to 2 ns, after block 3"))
 		require.ErrorContains(t, err, "only the replica itself", "a user of the program could set the time")
+		_, err = c.reps[0].Submit(t.Context(), readings.AtLeast(time.Now()))
+		require.ErrorContains(t, err, "only the replica itself", "package agreed would count it")
 		_, err = c.reps[0].Submit(t.Context(), []byte(readings.Request))
 		require.ErrorContains(t, err, "only the replica itself")
 		_, err = c.reps[0].Submit(t.Context(), make([]byte, 100))

@@ -136,10 +136,10 @@ func (r *replica) run(addrs []string) (err error) {
 	cfg := pbft.Config{
 		Genesis: genesis, Epochs: epochs, Self: message.ReplicaID(r.Self), Key: r.key, Log: r.log, Application: r.application(),
 		Bootstrap: !r.Again && !r.Learn, Learn: r.Learn, KeepBytes: r.Config.Keep, SnapshotEvery: r.Config.snapshotEvery(), Sessions: session.Config{Sessions: max(4096, r.Config.Clients)},
-		NoDispersal: r.Config.NoDispersal,
-		Term:        faulty.Term(r.Self, r.Config.Term),
-		Avoid:       faulty.Avoid(r.Self),
-		Logger:      slog.New(slog.DiscardHandler),
+		NoDispersal: r.Config.NoDispersal, SkipSnapshotTest: true,
+		Term:   faulty.Term(r.Self, r.Config.Term),
+		Avoid:  faulty.Avoid(r.Self),
+		Logger: slog.New(slog.DiscardHandler),
 		Connect: func(h transport.Handler, up func(transport.Peer)) (transport.Endpoint, error) {
 			r.links, err = r.connect(transport.Config{
 				Members: others, Handler: h, OnUp: up, Limits: transport.Limits{ClientsMax: r.Config.Clients + 16 + 2*inject.FloodConnections},

@@ -118,6 +118,7 @@ func (n *Node) Configure(cfg pbft.Config) (pbft.Config, error) {
 		return cfg, fmt.Errorf("keep is %d bytes, but log compaction needs the application's snapshots; set the snapshot interval, or keep = 0 in node.toml", cfg.KeepBytes)
 	}
 	cfg.Application, cfg.Program = n.machine.Application(), cmp.Or(cfg.Program, n.program)
+	cfg.SkipSnapshotTest = true // ABCI offers no second instance of the application
 	return cfg, nil
 }
 

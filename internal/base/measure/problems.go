@@ -51,7 +51,8 @@ const (
 	// `upgrade_without_others` is set, although no upgrade waits. Remove the setting, and restart the replica.
 	ProblemOverride
 	// The log has outgrown [`keep`](operations.md#size-the-disk), and compaction has been overdue for at least two
-	// minutes. Start members that are down, and look for warnings about snapshots.
+	// minutes. Start members that are down, and look for warnings about snapshots. Or nothing
+	// [tests the snapshots](own-storage.md#have-snapshots-tested).
 	ProblemCompaction
 	// A write to standard error has not returned for 3 s, or log lines were dropped.
 	// [Check the program that collects the log](monitoring.md#nobody-reads-the-log).

@@ -44,6 +44,13 @@ func Parse(op []byte) (Reading, bool) {
 	return r, err == nil && bytes.Equal(op, r.Op())
 }
 
+// Reserved reports whether package agreed or package state would take a member's op for a message about the time.
+func Reserved(op []byte) bool {
+	_, forState := Parse(op)
+	_, forAgreed := ParseAtLeast(op)
+	return forState || forAgreed || string(op) == Request
+}
+
 // Latest is the last time that can be represented, in the year 2262.
 const Latest = math.MaxInt64
 

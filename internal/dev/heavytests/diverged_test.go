@@ -52,7 +52,7 @@ func (s *server) start(t *testing.T) {
 		defer db.Close()
 		err = twothirds.Run(ctx, filepath.Join(s.dir, "node.toml"), func() (pbft.Config, error) {
 			app, err := registry.Open(db, "")
-			return pbft.Config{Application: app, Logger: slog.New(slog.DiscardHandler)}, err
+			return pbft.Config{Application: app, SkipSnapshotTest: true, Logger: slog.New(slog.DiscardHandler)}, err
 		}, s.set)
 	}()
 }

@@ -240,6 +240,9 @@ func (c *cluster) noteHealthy(n *node) {
 	if status.Room.First <= 1 || !n.snapshotsDamaged {
 		n.logDamaged, n.dependent = false, false
 	}
+	if c.config.Untested && status.Room.First > 1 {
+		c.fail("compaction", "%v has compacted its log up to block %d, although nothing tests its snapshots", n, status.Room.First)
+	}
 	n.stops = 0
 	for what, reached := range map[string]bool{
 		reachCompaction: status.Room.First > 1 && c.config.Keep > 0, reachViewChange: status.View > 0, reachNewVersion: status.Versions.Played > 0,

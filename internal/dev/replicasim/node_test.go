@@ -133,6 +133,7 @@ func (n *node) start() (*process, error) {
 	}
 	opts := wal.Options{SegmentBytes: c.config.Segment, FS: processFS{n.disk, p}}
 	cfg.Scratch = scratch
+	cfg.SkipSnapshotTest = scratch == nil && !c.config.Untested
 	cfg.AcceptSnapshot = n.accept
 	cfg.AcceptResults = n.results.accept
 	opts.SkipDamaged = true

@@ -50,6 +50,8 @@ type config struct {
 	Scratch bool    `json:"scratch,omitempty"` // pbft.Config.Scratch is set
 	Wrong   []int   `json:"wrong,omitempty"`   // replicas whose program executes opTricky wrongly until it is fixed
 
+	Untested bool `json:"untested,omitempty"` // without Scratch, pbft.Config.SkipSnapshotTest is not set either
+
 	Edition   adoption `json:"edition,omitempty"`   // on package state
 	Edition2  bool     `json:"edition2,omitempty"`  // that edition is 2, and not 1
 	Edition3  bool     `json:"edition3,omitempty"`  // with Edition2, it is 3; at level 4, the rules adopt none

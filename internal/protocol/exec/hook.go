@@ -6,10 +6,18 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 )
 
-// CallHook calls a function of the application that decides no result. With App.OnPanic, its panic becomes an error, unless
-// it is an Aborted (spec X24). The text of that error is equal on all replicas, so a client can believe it. CallHook is safe
-// for concurrent use.
-func (a *App) CallHook(c extension.Call, hook func() error) (err error) {
+// CallHook calls a function of the application that decides no result. If the application has a store, a panic fails only
+// that call. The reads of any other application have a guard of their own (spec Q4). CallHook is safe for concurrent use.
+func (a *App) CallHook(c extension.Call, hook func() error) error {
+	if a.Store() == nil {
+		return hook()
+	}
+	return a.survive(c, hook)
+}
+
+// survive calls hook. With App.OnPanic, its panic becomes an error, unless it is an Aborted (spec X24). The text of that
+// error is equal on all replicas, so a client can believe it.
+func (a *App) survive(c extension.Call, hook func() error) (err error) {
 	if a.OnPanic == nil {
 		return hook()
 	}

@@ -92,7 +92,7 @@ func (n *Node) asFile(cfg *pbft.Config) NodeFile {
 	wall, _ := cfg.Wall.(clock.SystemWall)
 	f.TrustClock = wall.Vouched
 	_, verifies := cfg.Application.(pbft.SnapshotVerifier)
-	f.SkipTest = f.SkipTest && !verifies
+	f.SkipTest = cfg.SkipSnapshotTest && !verifies
 
 	// These have no field in pbft.Config.
 	f.Listen = configfile.Address(n.Address())

@@ -83,8 +83,8 @@ type NodeFile struct {
 	// The block from which this replica replaces its own wrong results. Set it only
 	// [when an error says so](recovery.md#a-restart-changes-a-result).
 	NewResults uint64 `toml:"accept_results,omitzero"`
-	// Turns off the [snapshot test](recovery.md#have-snapshots-tested), except for a `pbft.SnapshotVerifier` such as
-	// package `state`.
+	// Compacts the log without the [snapshot test](recovery.md#have-snapshots-tested), except for a `pbft.SnapshotVerifier`
+	// such as package `state`.
 	SkipTest bool `toml:"skip_snapshot_test,omitempty"`
 
 	// `"text"` or `"json"`, for the messages on standard error. `--log-format` overrides it, and so does a program's

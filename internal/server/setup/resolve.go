@@ -45,10 +45,8 @@ func (n *Node) merge(cfg *pbft.Config) {
 	if cfg.Wall == nil {
 		cfg.Wall = clock.SystemWall{Vouched: n.trustsClock()}
 	}
-	if f.SkipTest {
-		cfg.Scratch = nil
-	}
 
+	cfg.SkipSnapshotTest = cfg.SkipSnapshotTest || f.SkipTest
 	cfg.UpgradeWithoutOthers = cfg.UpgradeWithoutOthers || f.Alone
 	cfg.AllowFewer = cfg.AllowFewer || f.AllowFewer
 	cfg.NoDispersal = cfg.NoDispersal || f.NoDispersal

@@ -84,6 +84,7 @@ var slotNames = map[uint8]string{
 	slotStable: "stable checkpoint", slotTables: "places of session tables", slotLeave: "reason to leave a view",
 	slotForgotten: "forgotten vote", slotMute: "newcomer", slotProgram: "program", slotAgain: "times that the application was mended",
 	slotFirst: "first block", slotEpochs: "epoch certificates", slotRaised: "generation of cursors", slotForked: "fork",
+	slotInitial: "digest of the initial state",
 }
 
 func decodeSlot(slot uint8, b []byte) (l Record, err error) {

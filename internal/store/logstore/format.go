@@ -31,6 +31,7 @@ const (
 	slotEpochs      = 18 // the certificates of all epochs that have ended (spec G6)
 	slotRaised      = 19 // like slotAgain, but releases up to 0.4 do not write it (spec W6)
 	slotForked      = 20 // the fork at which the replica has halted (spec V4)
+	slotInitial     = 21 // a recovery generation, and the digest with which a volatile application starts in it (spec X7)
 	slotEvidence    = 32 // and above: one for each culprit and kind
 	evidenceKinds   = 7
 	evidenceSlots   = 256 - slotEvidence

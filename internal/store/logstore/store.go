@@ -129,7 +129,7 @@ func adoptable(log storage.Log, cluster message.Digest) bool {
 	}
 	for slot := range math.MaxUint8 + 1 {
 		switch slot {
-		case slotOwner, slotState, slotMute, slotProgram, slotAgain, slotRaised, slotOffer: // these hold in any cluster, or are replaced
+		case slotOwner, slotState, slotMute, slotProgram, slotAgain, slotRaised, slotOffer, slotInitial: // these hold in any cluster, or are replaced
 		default:
 			if len(log.State(uint8(slot))) > 0 {
 				return false
@@ -212,6 +212,22 @@ func (s *Store) SetProgram(name string, again uint64) error {
 		return s.Flush()
 	}
 	return nil
+}
+
+// Initial returns the digest with which a volatile application has first started in a recovery generation, if the log has it.
+func (s *Store) Initial(again uint64) (digest message.Digest, known bool) {
+	b, known := bytes.CutPrefix(s.log.State(slotInitial), numberRecord(slotInitial, again).Data)
+	if !known || len(b) != len(digest) || s.fresh { // a fresh log may have been tried with another genesis
+		return digest, false
+	}
+	return message.Digest(b), true
+}
+
+// SetInitial queues that digest for the next write.
+func (s *Store) SetInitial(again uint64, digest message.Digest) {
+	rec := numberRecord(slotInitial, again)
+	rec.Data = append(rec.Data, digest[:]...)
+	s.deferred.put(rec)
 }
 
 // RaiseOffer makes durable that the replica may sign this version offer, and returns the highest one so far (spec X10).

@@ -100,6 +100,10 @@ func choose(s Symptom, r Replica) (step, section string) {
 		return fmt.Sprintf("Which result is right? If the old one, go back to the earlier program and settings. "+
 			"If the new one, and the other replicas are running, set accept_results = %d on this replica. Then %s. "+
 			"If all replicas were wrong, instead restart them with again = %d", s.Seq, r.restart(database), s.Again), "docs/recovery.md#a-restart-changes-a-result"
+	case NotEmpty:
+		return fmt.Sprintf("Have the program discard the application's state before each start, or implement pbft.Durable. "+
+				"Only if a fix has changed the initial state or its digest, restart all members with again = %d instead", s.Again),
+			"docs/own-storage.md#run-and-test-it"
 	case Postponed:
 		r.Durable = r.Durable && !r.Rebuilding
 		return fmt.Sprintf("Can the fix charge the block's budget as the earlier program did? If so, correct it. If not, set accept_results = %d on this replica, "+

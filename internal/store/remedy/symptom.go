@@ -19,6 +19,7 @@ const (
 	OldSnapshot                    // the replica has diverged after beginning a generation from a snapshot of an earlier one
 	OtherSnapshots                 // all replicas have diverged, perhaps because they began a generation from different snapshots
 	OtherBackup                    // the backup does not lead to the digests that it certifies
+	NotEmpty                       // a volatile application has kept a state, or has a new initial one
 	BrokenContract                 // the application has panicked, or has otherwise not kept the contract of a method
 
 	diverged

@@ -25,6 +25,7 @@ type Origin struct {
 	edition0   func() bool      // see apply.Executor.RunsEdition0
 	outdated   bool             // that snapshot is of an earlier recovery generation
 	replayed   bool             // it has begun that generation from the cluster's first block instead
+	notEmpty   bool             // a volatile application has started with another digest than at its first start
 	resumed    message.Seq      // the block after which a durable application resumed from its own storage, else 0
 	compared   message.Seq      // the replica has no state to compare with a checkpoint below this block
 	confirmed  atomic.Uint64    // the first checkpoint of the current generation that has become stable from there on, or 0
@@ -107,6 +108,9 @@ func (o *Origin) Explain(err error) error {
 			return o.blameSnapshot(fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot), remedy.Symptom{Kind: remedy.OldSnapshot})
 		case o.snapshot > 0:
 			return remedy.Mark(fmt.Errorf("%w; %w", err, ErrUnconfirmedSnapshot), remedy.Symptom{Kind: remedy.Unconfirmed})
+		case o.notEmpty && !missedFix:
+			return fmt.Errorf("%w. The application has started with another digest than at its first start; "+
+				"unless it implements pbft.Durable, it must discard its state before each start", err)
 		case o.resumed > 0 && o.replica.Dir == "" && !missedFix: // package state writes atomically
 			return fmt.Errorf("%w. The application resumed from its own storage after block %d, and no later checkpoint has confirmed that state; "+
 				"adversary.ForDir tests whether it stores each block in one atomic write", err, o.resumed)

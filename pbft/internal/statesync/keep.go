@@ -73,15 +73,9 @@ func (e *Service) removeObsolete() {
 	e.mu.Lock()
 	first := e.machine.KeepFrom(message.Seq(e.resumeAfter.Load()))
 	e.mu.Unlock()
-	if first <= e.store.First() {
-		return
+	if first > e.store.First() {
+		e.host.Compact(first)
 	}
-	if e.files.digestOf == nil && !e.warnedOfScratch {
-		e.warnedOfScratch = true
-		e.Log.Warn("compacting the log without testing that snapshots restore; set Config.Scratch, and remove skip_snapshot_test from node.toml; " +
-			"an ABCI replica cannot run this test, so test its application's snapshots separately (docs/abci.md)")
-	}
-	e.host.Compact(first)
 }
 
 // VerifyNewest reads the snapshots from which a restart could begin, the newest first, and reports whether one is

@@ -2,7 +2,6 @@ package statesync
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -47,17 +46,13 @@ func TestSnapshotsSetAsideAreRemoved(t *testing.T) {
 	require.Empty(t, warnings.String())
 }
 
-// compactingHost counts compactions.
-type compactingHost struct {
-	Host
+// idleHost ignores compactions.
+type idleHost struct{ Host }
 
-	calls int
-}
-
-func (h *compactingHost) Compact(message.Seq) { h.calls++ }
+func (idleHost) Compact(message.Seq) {}
 
 // readyToCompact returns a service with certified snapshots of blocks 4 and 8, whose log is longer than it need be.
-func readyToCompact(t *testing.T, test Test) (*Service, *compactingHost) {
+func readyToCompact(t *testing.T) *Service {
 	n := parttest.NewNode(t)
 	var kept []transfer.Own
 	for _, seq := range []message.Seq{4, 8} {
@@ -66,18 +61,17 @@ func readyToCompact(t *testing.T, test Test) (*Service, *compactingHost) {
 		kept = append(kept, transfer.Own{Seq: seq, Root: m.Root(), Cert: &message.SnapshotCert{Seq: seq, Root: m.Root()}})
 	}
 	cfg := transfer.Config{Members: n.Door.Members(), Interval: parttest.Interval, KeepBytes: 1}
-	e, err := New(NewFiles(n.Life, recovery.Files{Files: n.Log}, test), n.Store, cfg, Start{})
+	e, err := New(NewFiles(n.Life, recovery.Files{Files: n.Log}, nil), n.Store, cfg, Start{})
 	require.NoError(t, err)
 	e.machine = transfer.NewMachine(cfg, kept, []transfer.Mark{{Seq: 8}, {Seq: 12, Bytes: 100}}, 1)
 	e.machine.Stable(12)
-	host := new(compactingHost)
-	e.host = host
-	return e, host
+	e.host = idleHost{}
+	return e
 }
 
 // The older of two certified snapshots stays, in case the newer one is damaged (spec C5).
 func TestOlderCertifiedSnapshotStays(t *testing.T) {
-	e, _ := readyToCompact(t, nil)
+	e := readyToCompact(t)
 	e.certified = 8
 
 	e.removeObsolete()
@@ -87,24 +81,9 @@ func TestOlderCertifiedSnapshotStays(t *testing.T) {
 	require.Equal(t, []message.Seq{4, 8}, left)
 }
 
-func TestUntestedCompactionWarnsOnce(t *testing.T) {
-	passes := func(io.Reader) (message.Digest, error) { return message.Digest{}, nil }
-	for want, test := range map[int]Test{0: passes, 1: nil} {
-		e, host := readyToCompact(t, test)
-		var warnings strings.Builder
-		e.Log = slog.New(slog.NewTextHandler(&warnings, nil))
-
-		e.removeObsolete()
-		e.removeObsolete()
-
-		require.Equal(t, 2, host.calls)
-		require.Equal(t, want, strings.Count(warnings.String(), "without testing"))
-	}
-}
-
 // Spec S6: faulty members alone cannot give a replica the problem snapshots, and a newer certificate ends it.
 func TestProblemOfDifferentSnapshots(t *testing.T) {
-	e, _ := readyToCompact(t, nil)
+	e := readyToCompact(t)
 	older, newest := e.snapshots()[0], e.snapshots()[1]
 	report := func(d transfer.Difference) {
 		e.carryOutKeeper(&transfer.KeeperOutput{Differ: []transfer.Difference{d}})
@@ -132,7 +111,7 @@ func TestProblemOfDifferentSnapshots(t *testing.T) {
 
 // A learner never votes, and a member votes only two checkpoints after its snapshot.
 func TestDifferenceNamesTheRootWithoutAVote(t *testing.T) {
-	e, _ := readyToCompact(t, nil)
+	e := readyToCompact(t)
 	own, other := e.snapshots()[1], message.Digest{77}
 	report := func(votes ...message.Snapshot) string {
 		e.noteDifference(&transfer.Difference{Seq: own.Seq, Votes: votes, Outvoted: true})

@@ -80,15 +80,14 @@ type Service struct {
 	tested   atomic.Bool    // checkUntested is done with them
 
 	// Only the goroutine of run uses these.
-	host            Host
-	unsavedCerts    []*message.SnapshotCert // certificates that are not durable yet
-	obsolete        []message.Seq           // snapshots to remove once they are
-	certified       message.Seq             // the block of a certificate stored since snapshots were last removed, or 0
-	warnedOfScratch bool
-	resumed         *transfer.State    // the download that the last process began
-	partial         *snapshot.Partial  // the file of the download, or nil
-	served          *snapshot.Snapshot // the last snapshot of which a part was sent; it stays open
-	servedRoot      message.Digest     // of served; hashing a long manifest takes as long as hashing a chunk
+	host         Host
+	unsavedCerts []*message.SnapshotCert // certificates that are not durable yet
+	obsolete     []message.Seq           // snapshots to remove once they are
+	certified    message.Seq             // the block of a certificate stored since snapshots were last removed, or 0
+	resumed      *transfer.State         // the download that the last process began
+	partial      *snapshot.Partial       // the file of the download, or nil
+	served       *snapshot.Snapshot      // the last snapshot of which a part was sent; it stays open
+	servedRoot   message.Digest          // of served; hashing a long manifest takes as long as hashing a chunk
 
 	mu           sync.Mutex // is never held while the disk is used
 	machine      *transfer.Machine
