@@ -12,7 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
 )
 
-// The known epoch comes from epochs.toml or a flag, and a backup that rests on an earlier one needs a warning (spec
+// The known epoch comes from epochs.toml or a flag, and a backup that rests on an earlier one needs consent (spec
 // K10).
 func TestBackupOfAPastEpoch(t *testing.T) {
 	longtest.Slow(t)
@@ -33,10 +33,13 @@ func TestBackupOfAPastEpoch(t *testing.T) {
 	path := saveChange(t, cluster, cluster.Genesis.Members)
 
 	const outdated = "rests on the keys of epoch 0, although epoch 1 has begun"
-	says(t, 0, verify, "warning: the backup "+outdated, "is intact")
+	says(t, 1, verify, outdated, "--trust-retired-keys")
+	says(t, 1, "backup refound b --config net/replica0/node.toml", outdated)
+	says(t, 0, verify+" --trust-retired-keys", "warning: the backup "+outdated, "is intact")
 	require.NoError(t, os.Rename(path, "known.toml"))
 	says(t, 1, verify+" --epochs known.toml --require-known-epoch", outdated)
-	says(t, 1, restore+" --epochs known.toml --require-known-epoch", outdated)
+	says(t, 1, restore+" --epochs known.toml", outdated)
 	require.NoDirExists(t, "next")
-	says(t, 0, restore+" --epochs known.toml", outdated, "Founded")
+	says(t, 0, restore+" --epochs known.toml --trust-retired-keys", outdated, "Founded")
+	says(t, 0, "backup refound b --epochs known.toml --config net/replica0/node.toml --trust-retired-keys", outdated, " --trust-retired-keys\n")
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const refoundHelp = `Restore a cluster from a backup, with one command at each organization. The restored cluster has a new id, the
-backup's last voters and the old limits. Operations after the backup are lost.
+backup's last voters and the old limits. If the replica's log is newer than the backup, the command refuses.
 
   1. Every organization stops its replica.
   2. One organization runs this command. It prints the command for the others, with --nonce and --checksum.
@@ -34,9 +34,9 @@ The backup must be smaller than 128 GiB, and each replica needs disk space for a
 
 If you have no backup, or the remaining logs are newer, make one after step 1. Each organization that still has
 its log directory sends a copy to one of them. A log has the cluster's data, but no private key. That organization
-names its own log and the copies. Fewer logs than a quorum's, even one, work too, but may lack the last operations:
+names its own log and the copies. Fewer logs than a quorum's need --partial, and may lack the last operations:
 
-  twothirds backup save rescue.backup log copy-of-log1 --genesis genesis.toml
+  twothirds backup save rescue.backup log copy-of-log1 copy-of-log2 --genesis genesis.toml
 
 If you have run this command already, name log/before-ID and before-ID/genesis.toml instead.
 
@@ -81,11 +81,15 @@ func backupRefoundCommand() *cobra.Command {
 	flags.StringSliceVar(&f.remove, "remove", nil, "leave out the member with this `ID`; repeatable")
 	flags.StringSliceVar(&f.readmit, "readmit", nil, readmitUsage)
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "give up a cluster that was restored after this backup, with every operation that it has executed")
+	flags.BoolVar(&f.options.DropNewer, "drop-newer-blocks", false, dropNewerUsage)
 	f.known.declare(cmd)
 	return cmd
 }
 
-const readmitUsage = "let the member with this `ID` vote although its key was retired or convicted; repeatable"
+const (
+	readmitUsage   = "let the member with this `ID` vote although its key was retired or convicted; repeatable"
+	dropNewerUsage = "give up the operations that the old logs have after the backup, even if they were acknowledged"
+)
 
 func (f *refoundFlags) parse() (err error) {
 	o := &f.options
@@ -176,16 +180,13 @@ func (f *refoundFlags) run(cmd *cobra.Command, path string) error {
 }
 
 // readEpochs also learns from the replica's own log, which may be ahead of its epochs.toml.
-func (f *refoundFlags) readEpochs(dir *refound.Directory) (err error) {
+func (f *refoundFlags) readEpochs(dir *refound.Directory) error {
 	k := &f.known
 	if err := k.read(dir.Old.GenesisFile, &dir.Old.Genesis); err != nil {
 		return err
 	}
-	if k.history, err = k.history.Extend(crypto.Ed25519{}, dir.Past.Epochs...); err != nil {
+	if err := k.learn(dir.Past); err != nil {
 		return fmt.Errorf("the log in %s contradicts epochs.toml: %w; see docs/forks.md, and move away the one whose members are wrong", dir.Settings.Log, err)
-	}
-	if dir.Past.Logs > 0 {
-		k.missing = ""
 	}
 	return nil
 }
@@ -205,6 +206,12 @@ func (f *refoundFlags) othersCommand(path string, nonce, checksum message.Digest
 	}
 	if f.options.StartOver {
 		words = append(words, "--start-over")
+	}
+	if f.options.DropNewer {
+		words = append(words, "--drop-newer-blocks")
+	}
+	if f.known.trustRetired {
+		words = append(words, "--trust-retired-keys")
 	}
 	return strings.Join(words, " ")
 }

@@ -10,7 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
+	"github.com/twothirds-bft/twothirds/internal/store/backup/backuptest"
+	"github.com/twothirds-bft/twothirds/internal/store/logstore"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
 // The printed command works for the other replicas, which here share one genesis file.
@@ -30,6 +34,31 @@ func TestRefoundPrintsTheOthersCommand(t *testing.T) {
 	says(t, 0, first+" --start-over", "even if it was acknowledged")
 }
 
+// A block may have been acknowledged although the log has only its prepare certificate (spec K5).
+func TestRestoresKeepNewerBlocks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	says(t, 0, "testnet --out net")
+	writeEmptyBackup(t)
+	log, err := wal.Open("net/replica1/log", wal.Options{})
+	require.NoError(t, err)
+	store, err := logstore.Open(log, logstore.Config{Cluster: clusterOf(t, "net"), Self: 1, Interval: 128})
+	require.NoError(t, err)
+	prepared := core.Record{Kind: core.RecordPrepare, Message: backuptest.New(7, 1).Prepare(7)}
+	_, err = store.Write([]core.Output{{Persist: []core.Record{prepared}}}, nil, true)
+	require.NoError(t, err)
+	require.NoError(t, log.Close())
+
+	const restore = "backup restore net.backup --genesis net/genesis.toml --out next"
+	says(t, 1, restore, "reaches block 7", "--drop-newer-blocks")
+	require.NoDirExists(t, "next")
+	says(t, 0, restore+" --drop-newer-blocks", "Founded")
+
+	const refound = "backup refound net.backup --config net/replica1/node.toml"
+	says(t, 1, refound, "nothing was changed", "reaches block 7")
+	says(t, 1, refound+" --start-over", "reaches block 7")
+	says(t, 0, refound+" --drop-newer-blocks", " --drop-newer-blocks\n")
+}
+
 func TestRestoreRefusesARetiredKey(t *testing.T) {
 	t.Chdir(t.TempDir())
 	says(t, 0, "testnet --out net --replicas 5")
@@ -40,9 +69,11 @@ func TestRestoreRefusesARetiredKey(t *testing.T) {
 	require.NoError(t, err)
 	saveChange(t, cluster, cluster.Genesis.Members[:4])
 
-	says(t, 1, restoreInto+"next/replica0/node.toml", "was retired", "--readmit 4")
-	says(t, 0, restoreInto+"next/replica0/node.toml --readmit 4", "votes again")
-	says(t, 0, restoreInto+"next/replica1/node.toml --join", "votes again")
+	const first, further = restoreInto + "next/replica0/node.toml --trust-retired-keys", restoreInto + "next/replica1/node.toml --trust-retired-keys --join"
+	says(t, 1, first, "was retired", "--readmit 4")
+	says(t, 0, first+" --readmit 4", "votes again")
+	says(t, 1, further, "was retired", "--readmit 4")
+	says(t, 0, further+" --readmit 4", "votes again")
 }
 
 // saveChange ends epoch 0 of the cluster in net, and returns the path of its epochs.toml.

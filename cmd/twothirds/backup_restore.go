@@ -16,6 +16,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/refound"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
+	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -23,6 +24,7 @@ import (
 type restoreFlags struct {
 	genesis, node string
 	join          bool
+	dropNewer     bool
 	readmit       []string
 	readmitted    []message.ReplicaID // the value of readmit
 	known         knownEpochs
@@ -39,8 +41,8 @@ func backupRestoreCommand() *cobra.Command {
 Its replicas execute the backup at their first start. Stop whatever is left of the old cluster before that.
 To restore the members' existing directories, use 'twothirds backup refound', which takes fewer steps.
 
-The backup must agree with the epochs.toml beside OLD, as for 'backup verify'. FILE cannot be - or a pipe,
-because it is read more than once.
+The backup must agree with the epochs.toml beside OLD, as for 'backup verify'. It must not be older than the
+logs in the directory of OLD and two levels below it. FILE cannot be - or a pipe, because it is read more than once.
 
 With --out, the command writes a whole cluster with new keys, as 'twothirds testnet' does. It keeps the old
 limits, initial data and setting unsigned.
@@ -73,6 +75,7 @@ with step 2. Never keep the origin with --join, because the replicas could contr
 	cmd.Flags().StringVar(&f.node, "config", "", "path of the node.toml of one replica of the new cluster")
 	cmd.Flags().BoolVar(&f.join, "join", false, "prepare a further replica of a cluster that an earlier restore has founded")
 	cmd.Flags().StringSliceVar(&f.readmit, "readmit", nil, readmitUsage)
+	cmd.Flags().BoolVar(&f.dropNewer, "drop-newer-blocks", false, dropNewerUsage)
 	cmd.Flags().Lookup("out").Usage = "directory to create for a whole new cluster; it must not exist"
 	interval := cmd.Flags().Lookup("interval")
 	interval.Usage, interval.DefValue = "blocks between checkpoints; default: as in the old cluster", "0"
@@ -105,9 +108,14 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	}
 	defer file.Close()
 	status := file.status
+	past := refound.ReadPast(cluster, filepath.Dir(f.genesis))
+	_ = f.known.learn(past) // these logs were only found nearby, so one that contradicts epochs.toml does not count
 	r, err := file.verify(&f.known)
 	if err == nil && f.target != nil {
-		err = f.checkKeys(r, status)
+		err = f.checkKeys(r, past, status)
+	}
+	if err == nil {
+		err = f.checkNewer(r, past, status)
 	}
 	if err != nil {
 		return backupFailure(err)
@@ -127,20 +135,23 @@ func (f *restoreFlags) run(cmd *cobra.Command, path string) error {
 	return nil
 }
 
-// checkKeys refuses to found a cluster with a retired or convicted key. With --join it only warns, because that cluster
-// exists already.
-func (f *restoreFlags) checkKeys(r *setup.Restore, status *statusLine) error {
+func (f *restoreFlags) checkNewer(r *setup.Restore, past *refound.Past, status *statusLine) error {
+	warning, err := past.CheckNewer(r.Last.Seq, f.dropNewer)
+	if warning != "" {
+		status.warn("%s", warning)
+	}
+	return err
+}
+
+// checkKeys refuses to prepare a replica of a cluster with a retired or convicted key.
+func (f *restoreFlags) checkKeys(r *setup.Restore, past *refound.Past, status *statusLine) error {
 	history, err := f.known.history.Extend(crypto.Ed25519{}, r.Epochs.Certs()...)
 	if err != nil {
 		return err
 	}
-	past := refound.ReadPast(r.Cluster, filepath.Dir(f.genesis))
-	if longer, err := history.Extend(crypto.Ed25519{}, past.Epochs...); err == nil {
-		history = longer
-	}
 	var refusals []error
 	for _, doubt := range past.Doubts(&r.Genesis, history, f.target.Members()) {
-		if f.join || slices.Contains(f.readmitted, doubt.ID) {
+		if slices.Contains(f.readmitted, doubt.ID) {
 			status.warn("%s, and votes again", doubt.Text)
 			continue
 		}
@@ -208,13 +219,13 @@ func (f *restoreFlags) check(cmd *cobra.Command, old message.Digest) (err error)
 		return err
 	}
 	others := cmd.Flags().NFlag()
-	for _, name := range []string{"config", "genesis", "join", "readmit", "epochs", "require-known-epoch"} {
+	for _, name := range []string{"config", "genesis", "join", "readmit", "drop-newer-blocks", "epochs", "require-known-epoch", "trust-retired-keys"} {
 		if cmd.Flags().Changed(name) {
 			others--
 		}
 	}
 	if others > 0 {
-		return errors.New("with --config, the new genesis and node.toml describe the cluster; pass only --genesis and --join, and the flags about epochs")
+		return errors.New("with --config, the new genesis and node.toml describe the cluster; pass only --genesis and --join, and the flags about epochs and newer blocks")
 	}
 	if f.readmitted, err = parseMemberIDs("--readmit", f.readmit); err != nil {
 		return err
@@ -259,13 +270,13 @@ func (f *restoreFlags) report(w io.Writer, g *message.Genesis, checksum message.
 	switch {
 	case f.join:
 		fmt.Fprintf(w, "Create the log, and then start the replica. Add --learn if it has voted in this cluster and lost its log:\n"+
-			"  twothirds log init %s\n", f.node)
+			"  twothirds log init %s\n", remedy.Quote(f.node))
 	case f.target != nil:
 		fmt.Fprintf(w, "Copy the new genesis.toml to the other hosts, and run this command there with --join.\n"+
-			"Create the log, and then start the replica:\n  twothirds log init %s\n", f.node)
+			"Create the log, and then start the replica:\n  twothirds log init %s\n", remedy.Quote(f.node))
 	default:
 		fmt.Fprintf(w, "Start each of the %d replicas with the old cluster's program, which for the key-value store is 'twothirds node':\n"+
-			"  myapp --config %s\n", f.net.replicas, filepath.Join(f.net.out, "replica0", "node.toml"))
+			"  myapp --config %s\n", f.net.replicas, remedy.Quote(filepath.Join(f.net.out, "replica0", "node.toml")))
 		f.net.printClients(w)
 	}
 	fmt.Fprintln(w, "Give the new genesis.toml to all clients and fencing guards; see docs/backup.md.")

@@ -44,15 +44,15 @@ If the replicas compact their logs meanwhile, the download begins again. If that
 Use the key in one process at a time. The command's memory does not grow with the backup.
 
 Each DIR is a replica's directory, its node.toml or its log directory. The command only reads them. They may be
-damaged or copied at different moments: the backup has the newest state that they prove together. With the
-directories of a quorum, it has every operation that was acknowledged before the first of them was copied.
-Only intact directories of current voters count towards that quorum, and those of learners do not.
-Directories that have decided different blocks are refused; see docs/forks.md.
+damaged or copied at different moments: the backup has the newest state that they prove together. It needs intact
+directories of a quorum of the current voters, not counting learners, and then has every operation that was
+acknowledged before the first of them was copied. Directories that have decided different blocks are refused.
 
-If no directory has a block that was decided, the command fails. Former voters have the blocks before a change of
-members. It only warns if no directory is damaged, and the missing blocks are the last ones, follow the last change
-of members, and span at most one checkpoint interval. Blocks that it lists as prepared may have been acknowledged,
-but a cluster that kept running may have ordered their operations differently.
+Without --partial, the command also fails if a directory has recorded a fork (see docs/forks.md), or if no directory
+has a block that was decided. Former voters have the blocks before a change of members. It only warns of missing
+blocks if no directory is damaged, and they are the last ones, follow the last change of members, and span at most
+one checkpoint interval. Blocks that it lists as prepared may have been acknowledged, but a cluster that kept running
+may have ordered their operations differently.
 
 Keep the epochs.toml beside the genesis current, because it says whose keys are trusted.
 
@@ -81,8 +81,8 @@ func backupSaveCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.via, "via", "", "address of any current member, if genesis.toml and epochs.toml list none that still runs")
 	cli.Number(cmd, &f.timeout, "timeout", time.Minute, time.Millisecond, cli.Forever, "how long the download may make no progress")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace FILE if it exists")
-	cmd.Flags().BoolVar(&f.partial, "partial", false, "if the directories lack decided blocks, save what precedes them instead of failing")
-	cmd.Flags().BoolVar(&f.oldest, "oldest", false, "begin with the oldest state that the directories have, for 'state history'")
+	cmd.Flags().BoolVar(&f.partial, "partial", false, "save what the directories have, although acknowledged operations may be missing")
+	cmd.Flags().BoolVar(&f.oldest, "oldest", false, "begin with the oldest state that the directories have, for 'state history'; one directory suffices, and may lack the last operations")
 	cmd.Flags().StringVar(&f.tempDir, "temp-dir", "", "if FILE is -, a `directory` with space for the backup (default: the temporary directory)")
 	cmd.Flags().StringVar(&f.trust, "trust-snapshot", "", "`root` of a snapshot to use although no quorum confirms its state; pass it only when an error says so")
 	f.known.declare(cmd)
@@ -105,6 +105,8 @@ func (f *saveFlags) run(cmd *cobra.Command, args []string) error {
 		return &cli.ExitError{Code: cli.ExitFailed, Text: args[0] + " exists already; choose another name, or pass --force to replace it"}
 	case errors.Is(err, offline.ErrIncomplete):
 		return backupFailure(fmt.Errorf("%w; add the directories of other replicas, or pass --partial to save what there is", err))
+	case errors.Is(err, offline.ErrUnproven):
+		return backupFailure(fmt.Errorf("%w\nTo save what there is, pass --partial", err))
 	case err != nil:
 		return backupFailure(err)
 	}
@@ -199,7 +201,7 @@ func (f *saveFlags) fromCluster(status *statusLine) (backupSource, error) {
 			}
 		}
 		return online.Save(ctx, file, online.Config{
-			Genesis: &cluster.Genesis, Epochs: cluster.Epochs, Connect: connect, Strict: f.known.required, Trust: f.trusted,
+			Genesis: &cluster.Genesis, Epochs: cluster.Epochs, Connect: connect, Strict: !f.known.trustRetired, Trust: f.trusted,
 			Timeout: f.timeout, After: time.After, Progress: status.show, Warn: status.warn,
 		})
 	}, nil

@@ -57,5 +57,8 @@ func TestForkByAmnesia(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, "the cluster has forked at block")
 	out, err = run("backup save halted.backup forked/net/replica0")
+	require.Error(t, err)
+	require.Contains(t, out, "has recorded a fork")
+	out, err = run("backup save halted.backup forked/net/replica0 --partial")
 	require.NoError(t, err, out)
 }

@@ -112,7 +112,7 @@ func (p *memberPods) restore() {
 	for _, replica := range p.replicas {
 		replica.stop()
 	}
-	command := "twothirds backup refound monday.backup --config node.toml"
+	command := "twothirds backup refound monday.backup --config node.toml --drop-newer-blocks" // the cluster has run on
 	for i := range p.replicas {
 		require.NoError(p.t, os.WriteFile(p.root(i)+p.paths["data"]+"/monday.backup", []byte(textOf(p.t, p.dir+"/monday.backup")), 0o644))
 		out := p.shell(i, "cp /etc/twothirds/node.toml .; "+command)

@@ -66,7 +66,7 @@ func TestBackupThroughPipes(t *testing.T) {
 	longtest.Slow(t)
 	t.Chdir(written(t))
 	spool := t.TempDir()
-	data, report := piped(t, 0, "", "backup save - replica0 --temp-dir "+spool)
+	data, report := piped(t, 0, "", "backup save - replica0 --partial --temp-dir "+spool)
 	require.NoError(t, os.Remove(spool), "no copy may be left")
 	cluster, err := setup.ReadCluster("genesis.toml")
 	require.NoError(t, err)
@@ -108,7 +108,7 @@ func TestRefusedBackupNeverReachesThePipe(t *testing.T) {
 	require.NoError(t, cluster.Learn(p.door.Epochs().Certs()))
 	_, err = cluster.Save()
 	require.NoError(t, err)
-	out, report := piped(t, cli.ExitFailed, "", "backup save - net/replica0 --partial --require-known-epoch")
+	out, report := piped(t, cli.ExitFailed, "", "backup save - net/replica0 --partial")
 	require.Contains(t, report, "rests on the keys of epoch 0")
 	require.Empty(t, out)
 }

@@ -143,6 +143,11 @@ func (c *cluster) save() *ancestry {
 	}
 	var file bytes.Buffer
 	_, err := offline.Save(context.Background(), &file, cfg)
+	if errors.Is(err, offline.ErrUnproven) { // the operator follows the error, and no decided block is missing
+		cfg.Partial = true
+		file.Reset()
+		_, err = offline.Save(context.Background(), &file, cfg)
+	}
 	from.file = file.Bytes()
 	if err == nil {
 		from.Founding, err = backupfile.Found(&file, c.history.Cluster())

@@ -123,7 +123,7 @@ func save(t *testing.T, name string, oldest bool) {
 	require.NoError(t, err)
 	var file bytes.Buffer
 	_, err = offline.Save(t.Context(), &file, offline.Config{
-		Genesis: &cluster.Genesis, Logs: []offline.Log{{Dir: "net/replica0/log"}}, Oldest: oldest, Progress: func(string, ...any) {}, Warn: t.Logf,
+		Genesis: &cluster.Genesis, Logs: []offline.Log{{Dir: "net/replica0/log"}}, Oldest: oldest, Partial: true, Progress: func(string, ...any) {}, Warn: t.Logf,
 	})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(name, file.Bytes(), 0o600))

@@ -22,6 +22,7 @@ type Past struct {
 
 	evidence []*message.Evidence // not verified
 	decided  message.Seq
+	prepared message.Seq // a block can be acknowledged before any log shows that it was decided (spec N6)
 }
 
 // ReadPast reads the logs of a cluster in a directory and up to two levels below it. It skips what it cannot read,
@@ -61,12 +62,29 @@ func (p *Past) add(slots func(uint8) []byte) {
 			p.evidence = append(p.evidence, l.Record.Evidence)
 		}
 		switch cert := l.Record.Message.(type) {
+		case *message.PrepareCert:
+			p.prepared = max(p.prepared, cert.Seq)
 		case *message.CommitCert:
 			p.decided = max(p.decided, cert.Seq)
 		case *message.CheckpointCert:
 			p.decided = max(p.decided, cert.Seq)
 		}
 	}
+}
+
+// CheckNewer returns an error if the logs have blocks after the last one of a backup, unless the operator drops them. It
+// then returns a warning (spec K5).
+func (p *Past) CheckNewer(last message.Seq, drop bool) (warning string, err error) {
+	newest := max(p.decided, p.prepared)
+	if newest <= last {
+		return "", nil
+	}
+	text := fmt.Sprintf("the backup ends at block %d, but a log of the old cluster reaches block %d", last, newest)
+	if drop {
+		return text + "; --drop-newer-blocks gives up the operations in between, even if they were acknowledged", nil
+	}
+	return "", fmt.Errorf("%s, so acknowledged operations may be lost; save a newer backup from the old logs (see 'twothirds backup refound --help'), "+
+		"or give those operations up with --drop-newer-blocks", text)
 }
 
 // slotsOf returns a function that reads the slots of a log. One that is missing or unreadable has none.

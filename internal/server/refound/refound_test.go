@@ -249,12 +249,15 @@ func TestMistakesChangeNothing(t *testing.T) {
 
 func TestOutdatedSettingsBecomeComments(t *testing.T) {
 	h := usedHome(t, "self = 4\n'again' = 2\navoid = [\n  3,\n]\nmax_clients = 7\naccept_results = 3", backuptest.Cert(changed.Commit(7)))
+	o := refound.Options{Replace: []message.Member{{ID: 3, Key: successor.Key}}}
+	h.refuses(founders, o, "reaches block 7")
+	o.DropNewer = true
 
-	r := h.restores(founders, refound.Options{Replace: []message.Member{{ID: 3, Key: successor.Key}}})
+	r := h.restores(founders, o)
 
 	got := backuptest.Must(setup.ReadNode(h.path("node.toml"))).Settings
 	require.Equal(t, setup.NodeFile{Genesis: got.Genesis, Log: got.Log, Self: 3, PublicKey: crypto.FormatPublic(successor.Key), MaxClients: 7}, got)
-	require.Contains(t, fmt.Sprint(r.Warnings), "block 7 was decided")
+	require.Contains(t, fmt.Sprint(r.Warnings), "reaches block 7")
 }
 
 // A replica that could start before its log is recorded could vote, lose that log, and get a second one.

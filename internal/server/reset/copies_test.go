@@ -49,7 +49,7 @@ func (m *member) restored(interval uint64) (c cluster) {
 	t, n := m.t, m.node()
 	var file bytes.Buffer
 	_, err := offline.Save(t.Context(), &file, offline.Config{
-		Genesis: &n.Genesis, Epochs: n.Epochs, Logs: []offline.Log{{Dir: m.path("log")}}, Progress: t.Logf, Warn: t.Logf,
+		Genesis: &n.Genesis, Epochs: n.Epochs, Logs: []offline.Log{{Dir: m.path("log")}}, Partial: true, Progress: t.Logf, Warn: t.Logf,
 	})
 	require.NoError(t, err)
 	open := func(string) io.Reader { return bytes.NewReader(file.Bytes()) }

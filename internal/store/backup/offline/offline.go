@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
@@ -22,6 +23,9 @@ import (
 
 // ErrIncomplete means that the directories prove blocks to be decided that cannot be reached from any snapshot.
 var ErrIncomplete = errors.New("decided blocks are missing")
+
+// ErrUnproven means that the directories cannot show that the backup has every acknowledged operation (spec K2).
+var ErrUnproven = errors.New("the backup may lack acknowledged operations")
 
 // ErrForked means that the directories hold conflicting decisions (spec K2).
 var ErrForked = errors.New("the cluster has forked")
@@ -41,9 +45,10 @@ type Config struct {
 	Accept message.Seq
 	// Trust is the root of a snapshot that is used although no checkpoint certificate confirms it, or zero (spec C7).
 	Trust message.Digest
-	// Oldest begins the backup with the oldest state from which the logs lead as far, so that it has more history.
+	// Oldest begins the backup with the oldest state from which the logs lead as far, so that it has more history. Such a
+	// backup is for audits, so ErrUnproven is only a warning.
 	Oldest bool
-	// Partial accepts a backup that ends at a gap, where Save would otherwise fail with ErrIncomplete.
+	// Partial turns ErrIncomplete and ErrUnproven into warnings.
 	Partial bool
 	// Progress gets a line for a status display, and Warn a sentence that the operator should read. Neither may be nil.
 	Progress, Warn func(format string, args ...any)
@@ -75,14 +80,17 @@ func Save(ctx context.Context, out io.Writer, cfg Config) (backup.Summary, error
 	if err := s.checkForks(ctx); err != nil {
 		return backup.Summary{}, err
 	}
-	s.warnOfForks()
 	w, err := backup.NewWriter(out, cfg.Genesis)
 	if err != nil {
 		return backup.Summary{}, err
 	}
-	if err = s.write(ctx, w); err == nil {
-		err = w.Close()
+	if err := s.write(ctx, w); err != nil {
+		return w.Summary(), err
 	}
+	if err := s.checkProven(w.Summary().Last.Seq); err != nil {
+		return w.Summary(), err
+	}
+	err = w.Close()
 	return w.Summary(), err
 }
 
@@ -104,16 +112,29 @@ func (s *saver) checkForks(ctx context.Context) error {
 		"and save from the directories of one branch", ErrForked, f.Parted, s.logs[f.Logs[0]].Dir, f.Points[0], s.logs[f.Logs[1]].Dir, f.Points[1])
 }
 
-// warnOfForks names the logs whose replicas have halted as forked. The save goes on, because the operator may have chosen
-// this branch, and because one faulty member can make up such a record. A later epoch excuses none, since one branch may
-// have changed its members.
-func (s *saver) warnOfForks() {
+// checkProven fails if operations may have been acknowledged that a backup up to last lacks, unless the operator accepts
+// that.
+func (s *saver) checkProven(last message.Seq) error {
+	var doubts []error
 	for _, l := range s.logs {
-		if e := l.forked; e != nil {
-			s.Warn("%s has recorded a fork in epoch %d: its replica decided %v, but others certified %v; "+
-				"the backup holds only one branch, so read docs/forks.md before you restore it", l.Dir, e.Epoch, e.Decided, e.Other)
+		if e := l.forked; e != nil { // a later epoch excuses none, since one branch may have changed its members
+			doubts = append(doubts, fmt.Errorf("%w: %s has recorded a fork in epoch %d: its replica decided %v, but others certified %v; "+
+				"the backup holds only one branch, so read docs/forks.md before you restore it", ErrUnproven, l.Dir, e.Epoch, e.Decided, e.Other))
 		}
 	}
+	intact := slices.DeleteFunc(slices.Clone(s.logs), func(l *log) bool { return l.damaged })
+	if !s.isQuorum(intact) {
+		// The logs of one branch need not show a fork, so the advice must be right without knowing of one.
+		doubts = append(doubts, fmt.Errorf("%w after block %d; to include them, pass intact directories of a quorum of the members of epoch %d, "+
+			"but after a fork leave out all suspected members and the other branch, even if no quorum remains", ErrUnproven, last, s.door.Members().Epoch()))
+	}
+	if !s.Partial && !s.Oldest {
+		return errors.Join(doubts...)
+	}
+	for _, doubt := range doubts {
+		s.Warn("%v", doubt)
+	}
+	return nil
 }
 
 func (s *saver) write(ctx context.Context, w *backup.Writer) error {

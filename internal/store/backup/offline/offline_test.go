@@ -115,6 +115,12 @@ func TestSave(t *testing.T) {
 				require.Less(t, backuptest.Must(offline.Save(t.Context(), &file, cfg)).Last.Seq, message.Seq(8))
 				return
 			}
+			if len(test.logs) < 3 {
+				require.ErrorIs(t, err, offline.ErrUnproven)
+				cfg.Partial = true
+				file.Reset()
+				_, err = offline.Save(t.Context(), &file, cfg)
+			}
 			require.NoError(t, err)
 			s := backuptest.Must(backup.Verify(&file, c.Cluster))
 			require.Equal(t, test.want, fmt.Sprint(s.Last.Seq-message.Seq(s.Blocks), s.Decided, s.Last.Seq))
@@ -149,7 +155,7 @@ func TestPreparedBlocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var warnings strings.Builder
-			cfg := offline.Config{Genesis: &c.Genesis, Progress: func(string, ...any) {}}
+			cfg := offline.Config{Genesis: &c.Genesis, Partial: len(test.logs) < 3, Progress: func(string, ...any) {}}
 			cfg.Warn = func(format string, args ...any) { fmt.Fprintf(&warnings, format, args...) }
 			for id, l := range test.logs {
 				cfg.Logs = append(cfg.Logs, l.write(t, c, message.ReplicaID(id)))
@@ -160,6 +166,29 @@ func TestPreparedBlocks(t *testing.T) {
 			require.Regexp(t, test.warning, warnings.String())
 		})
 	}
+}
+
+// Only intact logs of a quorum show that no acknowledged operation follows the backup (spec K2).
+func TestBackupNeedsAnIntactQuorum(t *testing.T) {
+	c := backuptest.New(18, 1)
+	whole := content{first: 1, last: 18, decided: 18}
+	torn := content{first: 1, last: 18, decided: 18, damage: wal.SegmentName(1), at: 700}
+	save := func(cfg offline.Config, logs ...content) error {
+		cfg.Genesis = &c.Genesis
+		cfg.Progress = func(string, ...any) {}
+		cfg.Warn = t.Logf
+		for id, l := range logs {
+			cfg.Logs = append(cfg.Logs, l.write(t, c, message.ReplicaID(id)))
+		}
+		_, err := offline.Save(t.Context(), io.Discard, cfg)
+		return err
+	}
+
+	require.ErrorIs(t, save(offline.Config{}, whole, whole), offline.ErrUnproven)
+	require.ErrorIs(t, save(offline.Config{}, whole, whole, torn), offline.ErrUnproven)
+	require.NoError(t, save(offline.Config{}, whole, whole, torn, whole))
+	require.NoError(t, save(offline.Config{Partial: true}, whole))
+	require.NoError(t, save(offline.Config{Oldest: true}, whole))
 }
 
 // The voters of a new epoch switch before they have the last blocks of the old one, which may have been acknowledged.
@@ -200,7 +229,7 @@ func TestSnapshotOfAPastEpoch(t *testing.T) {
 		"nothing else":        {content{first: 13, last: 14, decided: 14}.write(t, current, 4), 0},
 	} {
 		s, err := offline.Save(t.Context(), io.Discard, offline.Config{
-			Genesis: &old.Genesis, Epochs: current.Epochs, Logs: []offline.Log{forged, test.log}, Progress: func(string, ...any) {}, Warn: t.Logf,
+			Genesis: &old.Genesis, Epochs: current.Epochs, Logs: []offline.Log{forged, test.log}, Partial: true, Progress: func(string, ...any) {}, Warn: t.Logf,
 		})
 		require.NoError(t, err, name)
 		require.Equal(t, old.Points[14], s.Last, name)
@@ -214,7 +243,7 @@ func TestInventedSnapshot(t *testing.T) {
 	correct := content{first: 9, last: 18, decided: 18, snapshots: map[message.Seq]uint64{8: 0}}.write(t, c, 2)
 	forged := content{first: 9, last: 18, decided: 18, snapshots: map[message.Seq]uint64{16: 0}, state: message.Digest{1}}.write(t, c, 0)
 	var warnings strings.Builder
-	cfg := offline.Config{Genesis: &c.Genesis, Logs: []offline.Log{forged, correct}, Progress: func(string, ...any) {}}
+	cfg := offline.Config{Genesis: &c.Genesis, Logs: []offline.Log{forged, correct}, Partial: true, Progress: func(string, ...any) {}}
 	cfg.Warn = func(format string, args ...any) { fmt.Fprintf(&warnings, format+"\n", args...) }
 
 	s := backuptest.Must(offline.Save(t.Context(), io.Discard, cfg))

@@ -12,10 +12,7 @@ import (
 // before any replica has written its commit certificate (spec N6), but a quorum has then written a prepare certificate
 // and the blocks that it covers (spec K2).
 func (c *chain) writePrepared(ctx context.Context, w *backup.Writer) error {
-	if !c.hasQuorum() {
-		// The logs of one branch need not show a fork, so the advice must be right without knowing of one.
-		c.Warn("the backup may lack acknowledged operations after block %d; to include them, pass the directories of a quorum of the members of epoch %d, "+
-			"but after a fork leave out all suspected members and the other branch, even if no quorum remains", c.at.Seq, c.door.Members().Epoch())
+	if !c.isQuorum(c.logs) {
 		return nil
 	}
 	newest := c.newestPrepared()
@@ -75,11 +72,11 @@ func (s *saver) newestPrepared() (list []*message.PrepareCert) {
 	return list
 }
 
-// hasQuorum reports whether the logs are those of a quorum of the newest epoch.
-func (s *saver) hasQuorum() bool {
+// isQuorum reports whether some logs are those of a quorum of the newest epoch.
+func (s *saver) isQuorum(logs []*log) bool {
 	members, power := s.door.Members(), uint64(0)
 	for _, m := range members.List() {
-		if slices.ContainsFunc(s.logs, func(l *log) bool { return l.owner != nil && l.owner.Replica == m.ID && !l.owner.Learner }) {
+		if slices.ContainsFunc(logs, func(l *log) bool { return l.owner != nil && l.owner.Replica == m.ID && !l.owner.Learner }) {
 			power += m.Power
 		}
 	}

@@ -118,8 +118,12 @@ func (c *cluster) warnOfRefusals(ctx context.Context) {
 }
 
 func (c *cluster) noOffer() error {
+	other := "save from directories"
+	if c.Strict && c.door.Members().Epoch() > 0 {
+		other = "pass --trust-retired-keys to take one that an earlier epoch has certified"
+	}
 	return fmt.Errorf("for %v, no member has offered its whole log or a snapshot that the voters of epoch %d vouch for: %s; "+
-		"try again when they have certified a snapshot, or save from directories", c.Timeout, c.door.Members().Epoch(), c.describe())
+		"try again when they have certified a snapshot, or %s", c.Timeout, c.door.Members().Epoch(), c.describe(), other)
 }
 
 func (c *cluster) download(ctx context.Context, out io.Writer, from *offer) (backup.Summary, error) {
