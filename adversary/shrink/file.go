@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // File returns the reproduction as a scenario file for sim.ParseScenario. Comments say what breaks, how it was found,
@@ -24,8 +25,8 @@ func (r *Report) File(name string) []byte {
 	if r.Scenario.Test != "" {
 		comment("Reproduce:      %s", r.Scenario.Test)
 	} else {
-		comment("Reproduce:      twothirds replay %s", name)
-		comment("Show timeline:  twothirds explain %s", name)
+		comment("Reproduce:      twothirds replay %s", quote.Shell(name))
+		comment("Show timeline:  twothirds explain %s", quote.Shell(name))
 	}
 	if r.Found != "" {
 		comment("Found by:       %s", r.Found)

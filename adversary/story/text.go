@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 const textWidth = 100 // columns
@@ -36,10 +38,10 @@ func (s *Story) text(w io.Writer, steps []segment) error {
 
 func (s *Story) textHead(b *bufio.Writer) {
 	if s.Scenario.Name != "" {
-		fmt.Fprintln(b, s.Scenario.Name)
+		fmt.Fprintln(b, quote.Line(s.Scenario.Name))
 	}
 	if s.Scenario.About != "" {
-		wrap(b, "", "", s.Scenario.About)
+		wrap(b, "", "", quote.Lines(s.Scenario.About))
 	}
 	wrap(b, "", "  ", s.headline())
 	fmt.Fprintln(b, "\nPARTICIPANTS")

@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/aside"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/refound"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
-	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -193,10 +193,10 @@ func (f *refoundFlags) readEpochs(dir *refound.Directory) error {
 
 // othersCommand returns the command with which another organization gets the same genesis.
 func (f *refoundFlags) othersCommand(path string, nonce, checksum message.Digest) string {
-	words := []string{"twothirds backup refound", remedy.Quote("./" + filepath.Base(path)), "--config node.toml --nonce", nonce.Hex(), "--checksum", checksum.Hex()}
+	words := []string{"twothirds backup refound", quote.Shell("./" + filepath.Base(path)), "--config node.toml --nonce", nonce.Hex(), "--checksum", checksum.Hex()}
 	for _, m := range f.options.Replace {
 		text := fmt.Sprintf("%d=%s@%s", m.ID, crypto.FormatPublic(m.Key), m.Address)
-		words = append(words, "--replace", remedy.Quote(strings.TrimSuffix(text, "@")))
+		words = append(words, "--replace", quote.Shell(strings.TrimSuffix(text, "@")))
 	}
 	for _, id := range f.options.Remove {
 		words = append(words, fmt.Sprintf("--remove %d", id))

@@ -12,11 +12,11 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/refound"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/store/backup"
-	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -270,13 +270,13 @@ func (f *restoreFlags) report(w io.Writer, g *message.Genesis, checksum message.
 	switch {
 	case f.join:
 		fmt.Fprintf(w, "Create the log, and then start the replica. Add --learn if it has voted in this cluster and lost its log:\n"+
-			"  twothirds log init %s\n", remedy.Quote(f.node))
+			"  twothirds log init %s\n", quote.Shell(f.node))
 	case f.target != nil:
 		fmt.Fprintf(w, "Copy the new genesis.toml to the other hosts, and run this command there with --join.\n"+
-			"Create the log, and then start the replica:\n  twothirds log init %s\n", remedy.Quote(f.node))
+			"Create the log, and then start the replica:\n  twothirds log init %s\n", quote.Shell(f.node))
 	default:
 		fmt.Fprintf(w, "Start each of the %d replicas with the old cluster's program, which for the key-value store is 'twothirds node':\n"+
-			"  myapp --config %s\n", f.net.replicas, remedy.Quote(filepath.Join(f.net.out, "replica0", "node.toml")))
+			"  myapp --config %s\n", f.net.replicas, quote.Shell(filepath.Join(f.net.out, "replica0", "node.toml")))
 		f.net.printClients(w)
 	}
 	fmt.Fprintln(w, "Give the new genesis.toml to all clients and fencing guards; see docs/backup.md.")

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/examples/kv"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/lab/chaos"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
@@ -196,8 +196,6 @@ func (o *chaosFlags) report(r *chaos.Result) error {
 	return writeTo(o.html, func(w io.Writer) error { return r.WriteHTML(w, command) })
 }
 
-var plainWord = regexp.MustCompile(`^[\w./,:=@+-]+$`)
-
 // commandWith returns a command line for a POSIX shell, with flags that override those in args.
 func commandWith(args, flags []string) string {
 	end := slices.Index(args, "--")
@@ -206,9 +204,7 @@ func commandWith(args, flags []string) string {
 	}
 	words := slices.Concat(args[:end], flags, args[end:])
 	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
+		words[i] = quote.Shell(word)
 	}
 	return strings.Join(words, " ")
 }

@@ -175,7 +175,7 @@ func (d *forkDemo) convict(ctx context.Context) error {
 		if text, err = d.command(ctx, args...); err != nil {
 			return err
 		}
-		fmt.Fprintf(d.out, "\n$ twothirds %s\n%s", strings.Join(args, " "), text)
+		fmt.Fprintf(d.out, "\n$ twothirds %s\n%s", commandWith(args, nil), text)
 	}
 	var culprits []int
 	for _, match := range convictedLine.FindAllStringSubmatch(text, -1) {
@@ -192,7 +192,7 @@ func (d *forkDemo) convict(ctx context.Context) error {
 func (d *forkDemo) command(ctx context.Context, args ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, d.net.exe, args...).CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("twothirds %s: %s", strings.Join(args, " "), cmp.Or(string(out), err.Error()))
+		return "", fmt.Errorf("twothirds %s: %s", commandWith(args, nil), cmp.Or(string(out), err.Error()))
 	}
 	return string(out), nil
 }

@@ -142,7 +142,7 @@ func (f *evidenceFile) check(w io.Writer, cluster *setup.Cluster) error {
 			text = append(text, "  Only the key is certain. The id rests on changes of members that no epochs.toml confirms.\n"...)
 		}
 	}
-	text = fmt.Appendf(text, "Verified %s for cluster %s, id %s.\n", cli.Count(len(f.Proofs), "proof"), cluster.Genesis.Name, door.Cluster().Hex())
+	text = fmt.Appendf(text, "Verified %s for cluster %q, id %s.\n", cli.Count(len(f.Proofs), "proof"), cluster.Genesis.Name, door.Cluster().Hex())
 	if conditional == len(f.Proofs) {
 		text = append(text, "No proof convicts unconditionally. Rule out a fork or forged changes of members before you blame anybody.\n"...)
 	}

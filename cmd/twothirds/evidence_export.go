@@ -13,6 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/audit"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -109,7 +110,7 @@ func (x *exporter) open(path string, several bool) error {
 	case err != nil:
 		return err
 	case r.Faults > 0:
-		x.warn("%s is damaged, so proofs may be missing; run 'twothirds log verify %s'.", l.Dir, path)
+		x.warn("%s is damaged, so proofs may be missing; run 'twothirds log verify %s'.", l.Dir, quote.Shell(path))
 	}
 	x.logs, x.reports = append(x.logs, l), append(x.reports, r)
 	return nil
@@ -192,7 +193,7 @@ func (x *exporter) write(path string) error {
 		return err
 	}
 	fmt.Fprintf(x.cmd.OutOrStdout(), "wrote %s to %s; check it with 'twothirds evidence %s --genesis FILE'\n",
-		cli.Count(len(proofs), "proof"), pathName(path, cli.StandardOutput), path)
+		cli.Count(len(proofs), "proof"), pathName(path, cli.StandardOutput), quote.Shell(path))
 	return nil
 }
 

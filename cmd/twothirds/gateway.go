@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/examples/kv/gateway"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -133,7 +134,7 @@ func (s served) follow(ctx context.Context, c *client.Client, log *slog.Logger) 
 // loadServed reads a gateway's genesis and key.
 func loadServed(genesis, key string) (s served, err error) {
 	if s.Cluster, err = setup.ReadCluster(genesis); err == nil {
-		s.key, err = setup.LoadKey(key, "create a key with: twothirds key --out "+key)
+		s.key, err = setup.LoadKey(key, "create a key with: twothirds key --out "+quote.Shell(key))
 	}
 	return s, cli.Usage(err)
 }

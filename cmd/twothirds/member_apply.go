@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
-	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -97,7 +97,7 @@ func (a *admin) apply(ctx context.Context, p *setup.Plan, file string) error {
 func (o *memberOptions) applyLine(file string) string {
 	line := "twothirds member apply " + o.planArgs(file)
 	if o.clientKey != "" {
-		line += " --client-key " + remedy.Quote(o.clientKey)
+		line += " --client-key " + quote.Shell(o.clientKey)
 	} else if o.restrictsClients() {
 		line += " --client-key CLIENT_KEY_FILE"
 	}
@@ -117,9 +117,9 @@ func (o *memberOptions) restrictsClients() bool {
 // planArgs returns the arguments that name a plan and the genesis.
 func (o *memberOptions) planArgs(file string) string {
 	if o.genesis == "genesis.toml" {
-		return remedy.Quote(file)
+		return quote.Shell(file)
 	}
-	return remedy.Quote(file) + " --genesis " + remedy.Quote(o.genesis)
+	return quote.Shell(file) + " --genesis " + quote.Shell(o.genesis)
 }
 
 // checkSteps refuses a plan that could be applied only in part.

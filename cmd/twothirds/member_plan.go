@@ -13,6 +13,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -172,8 +173,8 @@ func (a *admin) makePlan(e *memberEdit, edits []memberArgs, file string) (*setup
 			return nil, fmt.Errorf("%s exists and is not a valid plan of this cluster; delete it, or choose another file with --out", file)
 		}
 		if done, err := old.Done(history); err == nil && done < len(old.Steps) {
-			return nil, fmt.Errorf("%s holds an unfinished plan; finish it with 'twothirds member apply %[1]s', delete it, or choose another file with --out; "+
-				"signed copies of it stay valid until 'twothirds member cancel' or another change takes effect", file)
+			return nil, fmt.Errorf("%s holds an unfinished plan; finish it with 'twothirds member apply %s', delete it, or choose another file with --out; "+
+				"signed copies of it stay valid until 'twothirds member cancel' or another change takes effect", file, quote.Shell(file))
 		}
 	}
 	p := plan.New(history)

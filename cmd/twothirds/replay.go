@@ -18,6 +18,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
@@ -47,7 +48,7 @@ func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 	}
 	sc, warnings, err := sim.ReadScenario(arg, b)
 	for _, w := range warnings {
-		fmt.Fprintln(os.Stderr, "twothirds: warning:", w)
+		fmt.Fprintln(os.Stderr, "twothirds: warning:", quote.Lines(fmt.Sprint(w)))
 	}
 	if test := testOf(arg, b, &sc); err == nil && test != "" {
 		err = fmt.Errorf("%s was saved by a test whose application or invariants are not part of this program; replay it with that test:\n  %s", arg, test)
@@ -119,7 +120,7 @@ func testOf(file string, b []byte, sc *sim.Scenario) string {
 	}
 	switch id := string(failed[1]); {
 	case id == "app" || id == "I2" || id == "I9", !slices.ContainsFunc(sim.Oracles(), func(o sim.Oracle) bool { return o.ID == id }):
-		return fmt.Sprintf("go test -run '^%s$'", test)
+		return "go test -run " + quote.Shell("^"+test+"$")
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
@@ -18,7 +19,7 @@ func foundBy(arg string, o sim.Options) string {
 	if seed, err := strconv.ParseUint(arg, 10, 63); err == nil {
 		return replayLine(seed, o)
 	}
-	return "twothirds replay " + arg
+	return "twothirds replay " + quote.Shell(arg)
 }
 
 func shrinkCommand() *cobra.Command {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
-	"github.com/twothirds-bft/twothirds/internal/store/remedy"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -65,11 +65,11 @@ the key-value store:   twothirds node --config %[2]s/replica0/node.toml      (re
                        twothirds gateway --config %[2]s/gateway/gateway.toml
                        redis-cli -p %[3]d set greeting hello
 your own application:  ./myapp --config %[2]s/replica0/node.toml; see docs/application.md
-`, c.replicas, c.out, c.redisPort)
+`, c.replicas, quote.Shell(c.out), c.redisPort)
 			for i := c.replicas; i < c.replicas+c.spares; i++ {
 				fmt.Fprintf(cmd.OutOrStdout(), `a spare replica:       twothirds node --config %[1]s/replica%[2]d/node.toml --bootstrap
                        twothirds member add %[1]s/replica%[2]d/key.pem %[3]s --genesis %[1]s/genesis.toml --key %[1]s --apply%[4]s
-`, c.out, i, c.addresses[i], c.clientKeyFlag())
+`, quote.Shell(c.out), i, quote.Shell(string(c.addresses[i])), c.clientKeyFlag())
 			}
 			c.printClients(cmd.OutOrStdout())
 			if len(c.hosts) > 0 {
@@ -89,7 +89,7 @@ func (c *testnetConfig) clientKeyFlag() string {
 	if c.operatorKey == "" {
 		return ""
 	}
-	return " --client-key " + remedy.Quote(c.operatorKey)
+	return " --client-key " + quote.Shell(c.operatorKey)
 }
 
 // printClients says who may connect, if the replicas list their clients.
@@ -99,7 +99,7 @@ func (c *testnetConfig) printClients(w io.Writer) {
 	}
 	fmt.Fprintf(w, "The replicas admit only the gateway and the operator. Add other clients to client_keys in each node.toml.\n"+
 		"The operator's key may also download backups. Pass it to commands, as in:\n  twothirds status --genesis %s%s\n",
-		remedy.Quote(filepath.Join(c.out, "genesis.toml")), c.clientKeyFlag())
+		quote.Shell(filepath.Join(c.out, "genesis.toml")), c.clientKeyFlag())
 }
 
 // declare declares the flags, which 'twothirds backup restore' has too.

@@ -19,6 +19,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/testnet"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -206,7 +207,8 @@ func (t *testnetFlags) write(engine twothirds.Testnet) (net testnet.Net, err err
 // printNext prints the commands that start the cluster.
 func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.Testnet) {
 	node := func(i int) string {
-		command := fmt.Sprintf("twothirds-abci node --config %s --genesis %s --app kvstore --rpc %s", net.Node(i), net.Genesis(), local(t.rpcPort+i))
+		command := fmt.Sprintf("twothirds-abci node --config %s --genesis %s --app kvstore --rpc %s",
+			quote.Shell(net.Node(i)), quote.Shell(net.Genesis()), local(t.rpcPort+i))
 		if engine.KeepBytes > 0 {
 			command += " --snapshot-interval 1000000000"
 		}
@@ -228,7 +230,7 @@ func (t *testnetFlags) printNext(w io.Writer, net testnet.Net, engine twothirds.
 	}
 	address := local(t.rpcPort)
 	if t.replicas > 1 {
-		fmt.Fprintf(w, "Start a gateway:\n  twothirds-abci gateway --genesis %s --replicas %s\n", net.EngineGenesis(), strings.Join(replicas, ","))
+		fmt.Fprintf(w, "Start a gateway:\n  twothirds-abci gateway --genesis %s --replicas %s\n", quote.Shell(net.EngineGenesis()), strings.Join(replicas, ","))
 		address = clientAddress
 	}
 	fmt.Fprintf(w, "Commit a transaction:\n  curl '%s/broadcast_tx_commit?tx=\"name=ada\"'\n", address)

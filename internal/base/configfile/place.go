@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // Address is a network address of the form HOST:PORT, with an IPv6 host in brackets. The host may be empty, and ""
@@ -24,6 +26,9 @@ func ParseAddress(s string) (Address, error) {
 	s = strings.TrimSpace(s)
 	if s == "" {
 		return "", nil
+	}
+	if quote.Line(s) != s { // commands print addresses, and another organization may have written this one
+		return "", errors.New("it has a control character or an invisible one; expected HOST:PORT, such as 127.0.0.1:7600")
 	}
 	if strings.Contains(s, "://") {
 		return "", errors.New("expected HOST:PORT without a scheme, such as 127.0.0.1:7600")

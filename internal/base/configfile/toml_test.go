@@ -162,6 +162,7 @@ func TestAddress(t *testing.T) {
 		"::1": "such as [::1]:7600", "[::1]": "such as [::1]:7600", "localhost": "such as localhost:7600", "7600": "such as 127.0.0.1:7600", "::1:18600": "in brackets",
 		"http://localhost:80": "expected HOST:PORT without a scheme", "127.0.0.1:76OO": `port "76OO" is not a number`, "127.0.0.1:65536": "not a number from 0 to 65535",
 		"127.0.0.1:-1": "not a number", "127.0.0.256:80": "is not a valid IP address", "127.0.0.1 :80": "is not a valid host", "a:1,b:2": "such as", "a:": "not a number",
+		"a\nb:1": "control character", "[fe80::1%\x1b]:1": "control character", "a\u202eb:1": "invisible",
 	} {
 		_, err := configfile.ParseAddress(text)
 		require.ErrorContains(t, err, want, text)

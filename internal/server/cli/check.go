@@ -12,6 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/protocol/plan"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
@@ -27,13 +28,13 @@ type Facts [][2]string
 
 // Add adds a line.
 func (f *Facts) Add(name, format string, args ...any) {
-	*f = append(*f, [2]string{name, fmt.Sprintf(format, args...)})
+	*f = append(*f, [2]string{name, quote.Line(fmt.Sprintf(format, args...))})
 }
 
 // AddCluster adds the settings of the genesis, and the newest known members.
 func (f *Facts) AddCluster(c *setup.Cluster) error {
 	g, members := c.Genesis, c.Epochs.Members()
-	f.Add("cluster", "%s, id %v", g.Name, c.Epochs.Cluster().Hex())
+	f.Add("cluster", "%q, id %v", g.Name, c.Epochs.Cluster().Hex())
 	f.Add("genesis", "%s", c.GenesisFile)
 	limits, err := session.Config{}.Agreed(&g)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/interrupt"
 )
 
@@ -90,21 +91,22 @@ func Run(ctx context.Context, root *cobra.Command, args []string) int {
 	return conclude(root, cmd, err)
 }
 
-// conclude prints the error of cmd, and returns its exit status.
+// conclude prints the error of cmd, which may contain text from files and peers, and returns its exit status.
 func conclude(root, cmd *cobra.Command, err error) int {
 	if err == nil {
 		return 0
 	}
 	if e, ok := errors.AsType[*ExitError](err); ok {
 		if e.Text != "" {
-			fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", e.Text)
+			fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", quote.Lines(e.Text))
 		}
 		return e.Code
 	}
+	text := quote.Lines(err.Error())
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
-		fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", err)
+		fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", text)
 		return ExitFailed
 	}
-	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\nRun '%s --help' for usage.\n", root.Name(), err, cmd.CommandPath())
+	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\nRun '%s --help' for usage.\n", root.Name(), text, cmd.CommandPath())
 	return ExitUsage
 }

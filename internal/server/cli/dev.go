@@ -16,7 +16,7 @@ import (
 
 const developmentHelp = `This replica is for development, and tolerates no fault.
   Connect:     twothirds.Dial(%q, client.Config{})
-  Gateway:     twothirds key --out http.pem; twothirds http-gateway --key http.pem --genesis %[1]q
+  Gateway:     twothirds key --out http.pem; twothirds http-gateway --key http.pem --genesis %s
   Status:      http://%s/status
   Start over:  stop it and delete %s
 `

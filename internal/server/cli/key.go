@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // KeyCommand returns the subcommand key.
@@ -57,7 +58,7 @@ func makeKey(path string) (*crypto.PrivateKey, error) {
 	}
 	err = crypto.SaveKey(path, key)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, &ExitError{ExitUsage, fmt.Sprintf("%s already exists, and keys are never overwritten; run 'twothirds key %[1]s' to print its public key", path)}
+		return nil, &ExitError{ExitUsage, fmt.Sprintf("%s already exists, and keys are never overwritten; run 'twothirds key %s' to print its public key", path, quote.Shell(path))}
 	}
 	return key, err
 }
@@ -65,7 +66,7 @@ func makeKey(path string) (*crypto.PrivateKey, error) {
 func showKey(path string) (*crypto.PrivateKey, error) {
 	key, err := crypto.LoadKey(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &ExitError{ExitUsage, fmt.Sprintf("%s does not exist; run 'twothirds key --out %[1]s' to generate a key", path)}
+		return nil, &ExitError{ExitUsage, fmt.Sprintf("%s does not exist; run 'twothirds key --out %s' to generate a key", path, quote.Shell(path))}
 	}
 	if err != nil {
 		return nil, &ExitError{ExitUsage, err.Error()}

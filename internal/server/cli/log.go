@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/audit"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -102,7 +103,7 @@ func printInfo(w io.Writer, l *setup.FoundLog, r *audit.Report) error {
 	} else {
 		name := ""
 		if r.Genesis {
-			name = l.Genesis.Name + ", "
+			name = fmt.Sprintf("%q, ", l.Genesis.Name)
 		}
 		f.Add("cluster", "%sid %v", name, o.Cluster.Hex())
 		f.Add("replica", "%d%s", o.Replica, describeRole(r))
@@ -141,7 +142,7 @@ func printInfo(w io.Writer, l *setup.FoundLog, r *audit.Report) error {
 	}
 	f.Add("end", "%s", describeEnd(r))
 	if r.Faults > 0 {
-		f.Add("damage", "%s; run 'twothirds log verify %s' for details", Count(r.Faults, "fault"), l.Dir)
+		f.Add("damage", "%s; run 'twothirds log verify %s' for details", Count(r.Faults, "fault"), quote.Shell(l.Dir))
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, fact := range f {
@@ -264,7 +265,7 @@ and under "hex" otherwise.`,
 				})
 			})
 			if err = cmp.Or(err, out.Flush()); err == nil && damaged {
-				err = &ExitError{ExitFailed, fmt.Sprintf("the log is damaged; run 'twothirds log verify %s' for details", args[0])}
+				err = &ExitError{ExitFailed, fmt.Sprintf("the log is damaged; run 'twothirds log verify %s' for details", quote.Shell(args[0]))}
 			}
 			return err
 		},
@@ -303,7 +304,7 @@ func printRecord(w io.Writer, s *audit.Record, asJSON bool) error {
 		line += ", signed by " + strings.Trim(fmt.Sprint(s.Signers), "[]")
 	}
 	if s.Note != "" {
-		line += ": " + s.Note
+		line += ": " + quote.Line(s.Note)
 	}
 	for i := range s.Requests {
 		r := &s.Requests[i]

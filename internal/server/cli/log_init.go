@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
@@ -79,7 +80,7 @@ func awaitLog(ctx context.Context, n *setup.Node) error {
 		return err
 	}
 	n.Settings.Logging().Logger().Warn("waiting for a log", "log", n.Settings.Log, "advice",
-		"if this key has never run, run 'twothirds log init "+n.File+"'; if the log is lost, do not: "+setup.ReplaceAdvice)
+		"if this key has never run, run 'twothirds log init "+quote.Shell(n.File)+"'; if the log is lost, do not: "+setup.ReplaceAdvice)
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	for ; err == nil; has, err = n.HasLog() {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/audit"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
@@ -139,7 +140,7 @@ func (r *replica) readLog(ctx context.Context, oldest uint32, applied message.Se
 	}
 	remains, err := a.Remains(ctx, oldest, applied)
 	if err != nil {
-		return logSummary{}, fmt.Errorf("%w. Run `twothirds log verify %s`", err, n.File)
+		return logSummary{}, fmt.Errorf("%w. Run `twothirds log verify %s`", err, quote.Shell(n.File))
 	}
 	return logSummary{Remains: remains, found: true, votes: a.Owner != nil && !a.Owner.Learner}, nil
 }

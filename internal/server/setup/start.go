@@ -15,6 +15,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/origin"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
@@ -274,7 +275,7 @@ func (n *Node) explain(err error, bootstrap bool, names OptionNames) error {
 	case errors.Is(err, fs.ErrPermission):
 		hint = "The log directory and all files in it must belong to the user who runs the replica."
 	case errors.Is(err, storage.ErrCorrupt):
-		hint = DamagedLog + " 'twothirds log verify " + n.File + "' lists all the damage.\n" +
+		hint = DamagedLog + " 'twothirds log verify " + quote.Shell(n.File) + "' lists all the damage.\n" +
 			"If the log cannot be recovered, " + n.replaceAdvice() + ". " + learnElsewhere
 	case errors.Is(err, pbft.ErrBootstrapped):
 		hint = "This replica has run before. Start it without " + names.First + "."

@@ -4,8 +4,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // Replica describes where a replica keeps its state, and how an operator sets that aside.
@@ -72,9 +73,9 @@ func (r Replica) restart(s scope) string {
 func (p *Program) reset(dir string, s scope) string {
 	name := p.Name
 	if name != filepath.Base(name) {
-		name = ShellPath(name)
+		name = absolute(name)
 	}
-	command := name + " state reset " + ShellPath(p.Config)
+	command := quote.Shell(name) + " state reset " + ShellPath(p.Config)
 	if ShellPath(dir) != ShellPath(p.DefaultDir) {
 		command += " --app-dir " + ShellPath(dir)
 	}
@@ -87,18 +88,8 @@ func (p *Program) reset(dir string, s scope) string {
 	return command
 }
 
-var plainPath = regexp.MustCompile(`^[\w./:@+-]+$`)
-
 // ShellPath makes a path absolute, and quotes it if necessary.
-func ShellPath(path string) string { return Quote(absolute(path)) }
-
-// Quote quotes a path for a shell, if necessary.
-func Quote(path string) string {
-	if plainPath.MatchString(filepath.ToSlash(path)) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}
+func ShellPath(path string) string { return quote.Shell(absolute(path)) }
 
 // absolute is like filepath.Abs. That would apply ".." to the name of the working directory, which may be a symbolic link.
 func absolute(path string) string {
