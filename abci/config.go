@@ -42,7 +42,9 @@ type Config struct {
 	EmptyInterval time.Duration
 	// MinInterval is the least time from one height to the next proposal, like CometBFT's timeout_commit. Give all
 	// validators the same value. It applies once they take turns, and a faulty one can skip it in its own turns
-	// (docs/protocol/abci-turns.md). By default, heights follow each other as fast as transactions arrive.
+	// (docs/protocol/abci-turns.md). For a Cosmos SDK chain, the default is a year divided by blocks_per_year in
+	// GenesisFile, or one second if that has none. For other chains, and if MinInterval is negative, heights follow each
+	// other as fast as transactions arrive.
 	MinInterval time.Duration
 
 	// MempoolTxs and MempoolBytes bound the mempool. The defaults are 5000 transactions and 64 MiB.
@@ -68,8 +70,6 @@ func (cfg *Config) Validate() error {
 		problem = "set GenesisFile to CometBFT's genesis.json"
 	case cfg.SnapshotInterval < 0 || cfg.MempoolTxs < 0 || cfg.MempoolBytes < 0 || cfg.RPCConnections < 0:
 		problem = "the snapshot interval and the limits of the mempool and of RPC connections must not be negative"
-	case cfg.MinInterval < 0:
-		problem = "MinInterval must not be negative"
 	case cfg.Engine.Application != nil || cfg.Engine.Scratch != nil:
 		problem = "leave Engine.Application and Engine.Scratch empty, because the adapter is the engine's application"
 	case cfg.Address != "" && appconn.CheckAddress(cfg.Address) != nil:

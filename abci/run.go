@@ -141,13 +141,17 @@ func newRunner(nodeFile string, cfg Config) (*runner, error) {
 	if key == nil {
 		return nil, fmt.Errorf("%w: %s names no key file, so set Engine.Key", pbft.ErrConfig, nodeFile)
 	}
+	minInterval, err := cfg.minInterval(genesis.Doc.AppState)
+	if err != nil {
+		return nil, err
+	}
 	dir, log := cmp.Or(cfg.Dir, filepath.Join(files.Dir, "abci")), cmp.Or(cfg.Engine.Logger, slog.Default())
 	d := &dialer{files: files, keyFile: filepath.Join(dir, "client.pem"), log: log}
 	x := &runner{dialer: d, engine: cfg.Engine, adapter: node.Config{
 		Journal: journal.Dir(filepath.Join(dir, "journal")), Genesis: genesis, Cluster: files.Genesis, Key: key, Logger: log,
 		Reconfigure: d.reconfigure, Dial: d.forBackfill, NoIndex: cfg.NoIndex,
 		SnapshotInterval: cfg.SnapshotInterval, EmptyInterval: cfg.emptyInterval(),
-		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck, MinInterval: cfg.MinInterval},
+		Mempool: mempool.Config{TxsMax: cfg.MempoolTxs, BytesMax: cfg.MempoolBytes, SkipRecheck: cfg.SkipRecheck, MinInterval: minInterval},
 	}}
 	x.adapter.Again = max(cfg.Engine.Again, files.Again)
 	x.engine.KeepBytes = cmp.Or(x.engine.KeepBytes, files.KeepBytes)

@@ -74,7 +74,8 @@ func nodeCommand() *cobra.Command {
 	f.BoolVar(&n.index, "index", true, "index transactions on disk, for searches by events; turn it off with --index=false")
 	f.Int64Var(&n.cfg.SnapshotInterval, "snapshot-interval", 0, "heights between the application's snapshots, equal on all replicas; log compaction needs it")
 	f.DurationVar(&n.cfg.EmptyInterval, "empty-interval", time.Second, "time after which an idle chain gets an empty height; 0 = never")
-	f.DurationVar(&n.cfg.MinInterval, "min-interval", 0, "least time between heights, like CometBFT's timeout_commit; give all validators the same value")
+	f.DurationVar(&n.cfg.MinInterval, "min-interval", 0,
+		"least time between heights, like CometBFT's timeout_commit, equal on all validators; 0 = none (default: a Cosmos SDK chain's year / blocks_per_year)")
 	f.IntVar(&n.cfg.MempoolTxs, "mempool-txs", 0, "maximum number of transactions in the mempool (default 5000)")
 	f.IntVar(&n.cfg.MempoolBytes, "mempool-bytes", 0, "maximum size of the mempool (default 67108864)")
 	f.BoolVar(&n.cfg.SkipRecheck, "skip-recheck", false, "do not call CheckTx again for transactions that remain in the mempool after a height")
@@ -113,6 +114,9 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 	cfg := n.cfg
 	cfg.NoIndex = !n.index
 	cfg.RPCHosts = n.hosts
+	if cmd.Flags().Changed("min-interval") {
+		cfg.MinInterval = cmp.Or(cfg.MinInterval, -1)
+	}
 	cfg.EmptyInterval, cfg.Engine.Logger = cmp.Or(cfg.EmptyInterval, -1), n.logging.LoggerTo(cmd.ErrOrStderr())
 	release := limits.SetAside(fitNode(&cfg, limits.Descriptors()))
 	defer release()
