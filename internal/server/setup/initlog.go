@@ -31,6 +31,11 @@ func (n *Node) InitLog(ctx context.Context, learner bool, logger *slog.Logger) e
 	if n.Removed() {
 		return pbft.ErrRemoved
 	}
+	if !learner {
+		if err := n.checkLevelIsChosen(nil); err != nil {
+			return err
+		}
+	}
 	if n.Joining() { // only this needs the private key, which may be in an HSM
 		if err := n.enter(&pbft.Config{Context: ctx, Bootstrap: true, Logger: logger}); err != nil {
 			return err

@@ -20,6 +20,11 @@ func (n *Node) resolve(cfg pbft.Config) (pbft.Config, error) {
 	if err := n.identify(&cfg); err != nil {
 		return cfg, err
 	}
+	if cfg.Bootstrap {
+		if err := n.checkLevelIsChosen(cfg.Log); err != nil {
+			return cfg, err
+		}
+	}
 	n.merge(&cfg)
 	if err := n.validate(cfg); err != nil {
 		return cfg, &configfile.Error{File: n.File, What: err.Error(), Cause: err}
