@@ -156,12 +156,11 @@ func flip(bit byte) func(pbft.Digest) pbft.Digest {
 // One replica whose state differs stops at the checkpoint with both digests, and says nothing more; the other three go
 // on (spec C2).
 func TestDiverged(t *testing.T) {
-	app := &rogue{from: 7, digest: flip(1)}
 	recorder := newRecorder()
 	listen := recorder.on(1)
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		if cfg.Self == 1 {
-			cfg.Application = app
+			cfg.Application = &rogue{from: 7, digest: flip(1)}
 		}
 		listen(cfg)
 	}, func(t *testing.T, c *cluster) {

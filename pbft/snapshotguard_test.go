@@ -173,6 +173,7 @@ func TestFailingScratchRemovesNoSnapshot(t *testing.T) {
 	inBubble(t, 4, func(cfg *pbft.Config) {
 		c.configure(cfg)
 		cfg.Application, cfg.Scratch = resuming{open(&disks[cfg.Self], 1)}, scratch
+		cfg.SkipSnapshotTest = scratch == nil
 	}, func(t *testing.T, inner *cluster) {
 		c.cluster, inner.genesis.Interval = inner, 4
 		c.startAll()

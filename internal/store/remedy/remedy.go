@@ -101,7 +101,7 @@ func choose(s Symptom, r Replica) (step, section string) {
 			"If the new one, and the other replicas are running, set accept_results = %d on this replica. Then %s. "+
 			"If all replicas were wrong, instead restart them with again = %d", s.Seq, r.restart(database), s.Again), "docs/recovery.md#a-restart-changes-a-result"
 	case NotEmpty:
-		return fmt.Sprintf("Have the program discard the application's state before each start, or implement pbft.Durable. "+
+		return fmt.Sprintf("Have the program start the application with an empty state, or implement pbft.Durable. "+
 				"Only if a fix has changed the initial state or its digest, restart all members with again = %d instead", s.Again),
 			"docs/own-storage.md#run-and-test-it"
 	case Postponed:
