@@ -14,7 +14,7 @@ import (
 
 var wholeNode = []string{"github.com/cometbft/cometbft/rpc/core", "github.com/cometbft/cometbft/node"}
 
-var forCommands = []string{module + "/internal/server/cli", module + "/internal/base/durable", module + "/internal/base/limits"}
+var forCommands = []string{module + "/internal/server/cli", module + "/internal/base/durable", module + "/internal/base/limits", module + "/internal/base/quote"}
 
 func checkAdapter(f *file) []finding {
 	if !inside(f.dir(), adapter) || f.test {
