@@ -30,6 +30,6 @@
 //
 // These commands measure memory under overload, and a failover between regions:
 //
-//	twothirds bench --class A --signed --clients 64 --outstanding 64 --payload 60000 --for 15s
-//	twothirds bench --signed --namespaces --regions 50ms --congestion bbr --rate 2000 --clients 16 --outstanding 1000 --for 9s --fault killed-primary
+//	twothirds bench --class A --clients 64 --outstanding 64 --payload 60000 --for 15s
+//	twothirds bench --namespaces --regions 50ms --congestion bbr --rate 2000 --clients 16 --outstanding 1000 --for 9s --fault killed-primary
 package benchmarks

@@ -91,7 +91,7 @@ func TestFailuresThatCannotBe(t *testing.T) {
 	c := start(t, cluster.Config{Link: "memory", Log: "memory"})
 	require.ErrorIs(t, c.Fail(0, benchmarks.StalledDisk), errors.ErrUnsupported)
 	require.ErrorIs(t, c.Fail(0, "rust"), errors.ErrUnsupported)
-	require.ErrorContains(t, c.Fail(0, benchmarks.MemberFlood), "needs --signed")
+	require.ErrorContains(t, c.Fail(0, benchmarks.MemberFlood), "needs signed requests")
 	require.ErrorContains(t, start(t, cluster.Config{Link: "memory", Log: "recent"}).Replace(3), "use --log wal")
 	require.NoError(t, c.Heal(0), "nothing to heal")
 	require.NoError(t, c.Kill(0))

@@ -22,7 +22,7 @@
 // payloads and full links lengthen the waits. The second shows what a short term costs on full links, compared with
 // --term 1h. The third measures how a member catches up on a narrow link.
 //
-//	twothirds bench --class C --signed --regions 50ms --outstanding 1 --for 160s --faulty PARAMETERS
-//	twothirds bench --class C --signed --regions 50ms --bandwidth 20 --clients 32 --outstanding 32 --payload 4096 --for 62s --term 5s
+//	twothirds bench --class C --regions 50ms --outstanding 1 --for 160s --faulty PARAMETERS
+//	twothirds bench --class C --regions 50ms --bandwidth 20 --clients 32 --outstanding 32 --payload 4096 --for 62s --term 5s
 //	TWOTHIRDS_LONG=1 go test ./benchmarks/virtual -run CatchUpCosts -v
 package virtual

@@ -99,7 +99,7 @@ func (x *trial) config() Config {
 // command returns the command that repeats the trial up to some time.
 func (x *trial) command(end time.Duration) string {
 	l := &x.load
-	text := fmt.Sprintf("twothirds bench --class C --signed --seed %d --replicas %d --bandwidth %d", x.seed, x.replicas, x.megabits)
+	text := fmt.Sprintf("twothirds bench --class C --seed %d --replicas %d --bandwidth %d", x.seed, x.replicas, x.megabits)
 	if x.delay > 0 {
 		text += fmt.Sprint(" --regions ", x.delay)
 	}

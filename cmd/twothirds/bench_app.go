@@ -65,8 +65,8 @@ func (t *benchTarget) flags(cmd *cobra.Command) {
 var benchFlagRules = []struct{ flag, excludes, needs string }{
 	{"genesis", "fault app namespaces hosts ssh agent temp-dir class replicas link log delay regions clients-at loss bandwidth " +
 		"block interval dir keep state quota procs slow home no-dispersal term", "ops"},
-	{"search", "faulty fault app genesis namespaces hosts rate reads link slow home out bench", "signed"},
-	{"faulty", "fault app genesis namespaces hosts", "signed"},
+	{"search", "faulty fault app genesis namespaces hosts rate reads link slow home out bench", ""},
+	{"faulty", "fault app genesis namespaces hosts", ""},
 	{"app", "", "ops"},
 	{"initial-data", "", "app"},
 	{"ops", "payload keys state", "app genesis"},
@@ -92,7 +92,8 @@ func checkBenchFlags(cmd *cobra.Command) error {
 				return fmt.Errorf("--%s does not apply with --%s; remove it", other, rule.flag)
 			}
 		}
-		if needs := strings.Fields(rule.needs); !slices.ContainsFunc(needs, given) {
+		needs := strings.Fields(rule.needs)
+		if len(needs) > 0 && !slices.ContainsFunc(needs, given) {
 			return fmt.Errorf("--%s needs --%s", rule.flag, strings.Join(needs, " or --"))
 		}
 	}
@@ -119,7 +120,7 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 	}
 	if t.genesis != "" {
 		g, _, err := setup.ReadGenesis(t.genesis)
-		if err == nil && g.Unsigned && b.cluster.Signed {
+		if err == nil && g.Unsigned && b.cluster.Signed && cmd.Flags().Changed("signed") {
 			return fmt.Errorf("--signed: %s sets unsigned = true", t.genesis)
 		}
 		b.cluster.Signed = !g.Unsigned

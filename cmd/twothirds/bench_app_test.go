@@ -45,7 +45,7 @@ func TestBenchApp(t *testing.T) {
 	require.NotContains(t, r.Unknown, "syncs")
 	require.Zero(t, r.Ordered)
 
-	_, stderr, code := program(t, strings.Fields("bench --app ./app --ops ops --dir . -- node --wrong")...)
+	_, stderr, code := program(t, strings.Fields("bench --signed=false --app ./app --ops ops --dir . -- node --wrong")...)
 	require.Equal(t, cli.ExitFailed, code)
 	require.Regexp(t, "(?s)UNSIGNED.*stopped.*--wrong.*remain in", stderr)
 }
@@ -115,17 +115,17 @@ func TestBenchRefusesBeforeItStarts(t *testing.T) {
 	longtest.Slow(t)
 	inBenchDir(t)
 	for flags, want := range map[string]string{
-		"--app false":                                  "--app needs --ops",
-		"--app false --ops missing":                    "missing",
-		"--app false --ops ops --class C":              "remove --class",
-		"--app false --ops ops --reads 1":              "queries",
-		"--app false --ops ops --fault slow-primary":   "twothirds_adversary",
-		"--app false --ops ops --fault two-primaries":  "exceeds f",
-		"--app false --ops ops --fault member-flood":   "needs --signed",
-		"--app false --ops ops --regions 1ms --loss 1": "needs --namespaces",
-		"--genesis g --ops ops --fault killed-primary": "--fault does not apply",
-		"--app false --ops ops --users 5":              "--users needs --sign-for",
-		"--app false --ops ops --setup /dev/null":      "no lines",
+		"--app false":                                               "--app needs --ops",
+		"--app false --ops missing":                                 "missing",
+		"--app false --ops ops --class C":                           "remove --class",
+		"--app false --ops ops --reads 1":                           "queries",
+		"--app false --ops ops --fault slow-primary":                "twothirds_adversary",
+		"--app false --ops ops --fault two-primaries":               "exceeds f",
+		"--app false --ops ops --fault member-flood --signed=false": "needs signed requests",
+		"--app false --ops ops --regions 1ms --loss 1":              "needs --namespaces",
+		"--genesis g --ops ops --fault killed-primary":              "--fault does not apply",
+		"--app false --ops ops --users 5":                           "--users needs --sign-for",
+		"--app false --ops ops --setup /dev/null":                   "no lines",
 		"stray": "unexpected argument",
 	} {
 		_, stderr, code := program(t, strings.Fields("bench "+flags)...)

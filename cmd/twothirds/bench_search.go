@@ -83,7 +83,7 @@ func (b *bench) searchPoint(cmd *cobra.Command, s *sweep) (*bench, error) {
 // repeatFlags returns the flags that describe the cluster and the load of a search.
 func (b *bench) repeatFlags(cmd *cobra.Command, length time.Duration) string {
 	c, l := &b.cluster, &b.load
-	flags := fmt.Sprintf("--signed --replicas %d --clients %d --outstanding %d --for %v", c.Replicas, l.Clients, l.Outstanding, length)
+	flags := fmt.Sprintf("--replicas %d --clients %d --outstanding %d --for %v", c.Replicas, l.Clients, l.Outstanding, length)
 	for _, f := range []struct {
 		name  string
 		value any

@@ -13,7 +13,7 @@ import (
 
 func TestSearchPrintsCommandsThatRun(t *testing.T) {
 	longtest.Slow(t)
-	stdout, stderr, code := program(t, strings.Fields("bench --signed --search 1ns --regions 10ms --clients 2 --term 2s --warm 0 --for 1s")...)
+	stdout, stderr, code := program(t, strings.Fields("bench --search 1ns --regions 10ms --clients 2 --term 2s --warm 0 --for 1s")...)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "tried 8 candidates")
 	_, worst, _ := strings.Cut(stdout, "Lowest throughput 1")
@@ -34,28 +34,28 @@ func TestSearchPrintsCommandsThatRun(t *testing.T) {
 func TestSearchPrintsNoRealCommandForColludingClients(t *testing.T) {
 	var out strings.Builder
 
-	writeCommands(&out, "--signed", "replicas=1+2,cover=60")
+	writeCommands(&out, "--replicas 7", "replicas=1+2,cover=60")
 
-	require.Contains(t, out.String(), "--class C --signed --faulty replicas=1+2,cover=60")
+	require.Contains(t, out.String(), "--class C --replicas 7 --faulty replicas=1+2,cover=60")
 	require.NotContains(t, out.String(), "--class A")
 }
 
 func TestSearchAndFaultyRefuseWrongFlags(t *testing.T) {
 	longtest.Slow(t)
 	for flags, want := range map[string]string{
-		"--search 1s":                              "needs --signed",
-		"--signed --search 0":                      "positive duration",
-		"--signed --search 1s --class A":           "remove --class",
-		"--signed --search 1s --rate 5":            "--rate does not apply",
-		"--signed --search 1s --replicas 4,7":      "no lists",
-		"--signed --search 1s --replicas 3":        "want 4 to 100",
-		"--signed=false --faulty mute":             "need --signed",
-		"--signed --faulty mute --fault loss":      "--fault does not apply",
-		"--signed --faulty votes=soon":             "want omit, or a delay",
-		"--signed --faulty replicas=1+2 --class C": "exceed f = 1",
-		"--signed --faulty cover=5":                "use --class C",
-		"--signed --faulty frame=5 --class A":      "use --class C",
-		"--signed --term 1s":                       "at least 2s",
+		"--search 1s --signed=false":      "need signed requests",
+		"--search 0":                      "positive duration",
+		"--search 1s --class A":           "remove --class",
+		"--search 1s --rate 5":            "--rate does not apply",
+		"--search 1s --replicas 4,7":      "no lists",
+		"--search 1s --replicas 3":        "want 4 to 100",
+		"--signed=false --faulty mute":    "need signed requests",
+		"--faulty mute --fault loss":      "--fault does not apply",
+		"--faulty votes=soon":             "want omit, or a delay",
+		"--faulty replicas=1+2 --class C": "exceed f = 1",
+		"--faulty cover=5":                "use --class C",
+		"--faulty frame=5 --class A":      "use --class C",
+		"--term 1s":                       "at least 2s",
 	} {
 		_, stderr, code := program(t, strings.Fields("bench "+flags)...)
 

@@ -108,7 +108,7 @@ func (s *sweep) run(ctx context.Context, w io.Writer, b bench) error {
 		}
 	}
 	if !b.cluster.Signed {
-		fmt.Fprintln(os.Stderr, "WARNING: requests are UNSIGNED, so this cluster tolerates crashes only. Pass --signed to measure Byzantine fault tolerance.")
+		fmt.Fprintln(os.Stderr, "WARNING: requests are UNSIGNED, so this cluster tolerates crashes only.")
 	}
 	var runs []*benchmarks.Result
 	for i := range points {

@@ -15,6 +15,7 @@ func TestBenchInVirtualTime(t *testing.T) {
 	stdout, stderr, code := program(t, args...)
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, ", simulated: ")
+	require.Contains(t, stdout, "/signed=on")
 	require.Contains(t, stdout, "links: 1ms one way between replicas")
 	require.Contains(t, stdout, "in replicas (simulated)")
 	again, _, _ := program(t, args...)
@@ -24,6 +25,10 @@ func TestBenchInVirtualTime(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.Contains(t, stdout, "/regions=5ms")
 	require.Contains(t, stdout, "/regions=world")
+
+	stdout, stderr, code = program(t, append(args, "--signed=false")...)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stdout, "/signed=off")
 
 	stdout, stderr, code = program(t, append(args, "--slow", "1", "--home")...)
 	require.Zero(t, code, stderr)

@@ -24,8 +24,8 @@ table of all results. Each chart is also saved as SVG and PNG.
 Results that failed the safety check are listed at the top of the page and excluded from the charts.
 
 Exit status: 0 on success, 1 if a file is not a valid result or cannot be written, 2 for a usage error.`,
-		Example: `  twothirds bench --signed --outstanding 1,8,64,256 --out results
-  twothirds bench --signed --replicas 4,7,10 --link memory --log memory --out results
+		Example: `  twothirds bench --outstanding 1,8,64,256 --out results
+  twothirds bench --replicas 4,7,10 --link memory --log memory --out results
   twothirds report results --out report`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,6 @@
 // Command registryctl is the client of the asset registry. It also generates a load:
 //
-//	twothirds bench --signed --app ./examples/registry --ops 'exec:./registryctl load'
+//	twothirds bench --app ./examples/registry --ops 'exec:./registryctl load'
 //
 // During such a run, the query "totals" counts the operations that have succeeded. The metric
 // twothirds_operations_total counts all that a replica has executed since its start.

@@ -12,7 +12,7 @@ import (
 const (
 	// limited is a cluster in which a member that stops leaves no more processor time to the others. Its logs keep a
 	// whole run, because a flooding member falls behind, and a state transfer would interrupt its flood.
-	limited = "twothirds bench --class A --signed --keep 4GiB --quota 0.25 --clients 4 --outstanding 1024"
+	limited = "twothirds bench --class A --keep 4GiB --quota 0.25 --clients 4 --outstanding 1024"
 	saving  = ` --out "$OUT"`
 
 	gradual  = "ramp=50,forwarded=700ms,overdue=450ms,filler=5,overstay"

@@ -42,7 +42,7 @@ func (m *manual) submit() {
 }
 
 func (m *manual) regions() {
-	const command = "twothirds bench --class C --signed --regions world --clients-at virginia,oregon,ireland,tokyo,sydney " +
+	const command = "twothirds bench --class C --regions world --clients-at virginia,oregon,ireland,tokyo,sydney " +
 		"--clients 1 --outstanding 1 --for 120s"
 	table := doctable.Table{{"Client in", "Virginia", "Oregon", "Ireland", "Tokyo", "Sydney (no replica)"}}
 	for _, variant := range []struct{ title, name, flags string }{

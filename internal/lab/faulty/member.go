@@ -77,7 +77,7 @@ func Configured(text string, n int, signed bool) (Member, error) {
 	case text == "":
 		return Member{}, nil
 	case !signed:
-		return Member{}, errors.New("faulty members need --signed, because a cluster without it tolerates crashes only")
+		return Member{}, errors.New("faulty members need signed requests, because a cluster without them tolerates crashes only; remove --signed=false")
 	}
 	return Parse(text, n)
 }

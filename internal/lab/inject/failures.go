@@ -60,7 +60,7 @@ func (r *Replica) conditions() *weather {
 func Supports(how benchmarks.Failure, signed, files bool) error {
 	switch {
 	case how == benchmarks.MemberFlood && !signed:
-		return fmt.Errorf("%w: %s needs --signed, because replicas forward only signed requests", errors.ErrUnsupported, how)
+		return fmt.Errorf("%w: %s needs signed requests, because replicas forward no others; remove --signed=false", errors.ErrUnsupported, how)
 	case how == benchmarks.StalledDisk && !files:
 		return fmt.Errorf("%w: cannot inject %s into this log; disk faults need --log wal, and no Log of the program's own", errors.ErrUnsupported, how)
 	case strings.HasPrefix(string(how), faulty.Prefix):
