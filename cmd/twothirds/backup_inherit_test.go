@@ -11,7 +11,7 @@ import (
 
 const restoreInto = "backup restore net.backup --genesis net/genesis.toml --config "
 
-// prepareRestore writes a backup of a cluster at level 3 with unusual limits, and the cluster "next", whose genesis has
+// prepareRestore writes a backup of a cluster at level 4 with unusual limits, and the cluster "next", whose genesis has
 // the given keys in place of a level and limits.
 func prepareRestore(t *testing.T, keys string) {
 	longtest.Slow(t)
@@ -20,6 +20,7 @@ func prepareRestore(t *testing.T, keys string) {
 	edit(t, "net/genesis.toml", "sessions = 16384", "sessions = 99\nop_bytes = 200000\nblock_bytes = 300000\nsession_window = 128\nreply_bytes = 9000000")
 	writeEmptyBackup(t)
 	says(t, 0, "testnet --out next --level 0")
+	edit(t, "next/genesis.toml", "level = 0", "")
 	edit(t, "next/genesis.toml", "sessions = 16384", keys)
 }
 
@@ -53,7 +54,7 @@ func TestRestoreInheritsNothingWhenJoining(t *testing.T) {
 	prepareRestore(t, "")
 	says(t, 0, restoreInto+"next/replica0/node.toml")
 	edit(t, "next/genesis.toml", "sessions = 99", "")
-	edit(t, "next/genesis.toml", "level = 3", "")
+	edit(t, "next/genesis.toml", "level = 4", "")
 	founded := clusterOf(t, "next")
 
 	says(t, 0, restoreInto+"next/replica1/node.toml --join", founded.Hex())

@@ -287,7 +287,7 @@ func TestRestoreFromCopiesOfDifferentMoments(t *testing.T) {
 
 	next, flags := nextCluster(t, "next")
 	says(t, 0, "testnet --interval 4 "+flags)
-	restore := "backup restore copies.backup --genesis net/genesis.toml --config "
+	restore := "backup restore copies.backup --drop-newer-blocks --genesis net/genesis.toml --config "
 	says(t, 2, restore+"net/replica0/node.toml", "the genesis of the cluster that was backed up")
 	template, err := os.ReadFile("next/genesis.toml")
 	require.NoError(t, err)

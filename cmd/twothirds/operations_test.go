@@ -48,9 +48,8 @@ func TestBackupGuide(t *testing.T) {
 	followGuide(t, text, func(ctx context.Context, dir, commands string) {
 		cluster, n := "net", &old
 		switch {
-		case strings.Contains(commands, "backup save offline.backup"):
-			saved = old
 		case strings.Contains(commands, "backup restore offline.backup"):
+			saved = old
 			cluster, n = "restored", &saved
 			restores++
 		case strings.Contains(commands, "backup refound"):
