@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // RFC 8032, 7.1, test 3: the seed, the key, and the signature of af82.
@@ -115,7 +116,7 @@ func TestLoadKeyRefusesWhatOthersMayTouch(t *testing.T) {
 		require.NoError(t, os.Chmod(path, mode))
 		_, err := crypto.LoadKey(path)
 		require.ErrorIs(t, err, crypto.ErrKeyReadable, "%o", mode)
-		require.ErrorContains(t, err, fmt.Sprintf("chmod 600 %q", path))
+		require.ErrorContains(t, err, "chmod 600 "+quote.Shell(path))
 		require.ErrorContains(t, err, fmt.Sprintf("%04o", mode))
 	}
 	for _, mode := range []fs.FileMode{0o600, 0o400, 0o700} {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 )
 
 // Check is like CheckMode for a file that is not open. It accepts a pipe, which cannot be opened twice and keeps no secret.
@@ -36,7 +38,7 @@ func CheckMode(f *os.File, info os.FileInfo) error {
 	if mode&0o077 == 0 || runtime.GOOS == "windows" {
 		return nil
 	}
-	remedy := fmt.Sprintf("fix it with: chmod 600 %q", f.Name())
+	remedy := "fix it with: chmod 600 " + quote.Shell(f.Name())
 	if f.Chmod(info.Mode()) != nil { // sets the same mode, to learn whether this process may change it
 		if mode&0o007 == 0 {
 			return nil

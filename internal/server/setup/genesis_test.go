@@ -99,7 +99,7 @@ func TestFilesWrittenAgain(t *testing.T) {
 		file := filepath.Join(dir, name)
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		plain := strings.NewReplacer("id = 0", "id = 9", "window = 0", "window = 7").Replace(string(text))
+		plain := strings.NewReplacer("id = 0", "id = 9", "level = 0", "level = 4", "window = 0", "window = 7").Replace(string(text))
 		t.Run(name, func(t *testing.T) {
 			configtest.TOML(t, plain, func(text []byte) (any, error) {
 				require.NoError(t, os.WriteFile(file, text, 0o600))

@@ -20,6 +20,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/setup/setuptest"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // A replica can be restarted immediately after Close, as it is after a state transfer, because both of its addresses
@@ -87,11 +88,15 @@ func TestAbandonedPageConnections(t *testing.T) {
 	}
 }
 
-// slowDigest is an application whose Digest returns once ready is closed.
+// slowDigest is an application whose Digest returns once ready is closed. It is durable, so its start needs no digest.
 type slowDigest struct {
 	says
 	ready chan struct{}
 }
+
+func (slowDigest) Applied() (message.Seq, error)    { return 0, nil }
+func (slowDigest) Meta(message.Seq) ([]byte, error) { return nil, nil }
+func (slowDigest) Forget(message.Seq) error         { return nil }
 
 func (s slowDigest) Digest() pbft.Digest {
 	<-s.ready

@@ -84,6 +84,9 @@ const fixInNewVersion = "The fix needs a new version of the rules, and the old v
 // HookPanic is the advice after a panic in a function that decides no result.
 const HookPanic = "That function decides no result, so its fix needs no new version (docs/recovery.md#a-hook-panics)"
 
+const startEmpty = "Have the program start the application with an empty state, or implement pbft.Durable. " +
+	"Only if a fix has changed the initial state or its digest, restart all members with again = %d instead"
+
 // choose returns the remedy for a symptom, and the section of the manual that explains it.
 func choose(s Symptom, r Replica) (step, section string) {
 	switch s.Kind {
@@ -101,9 +104,7 @@ func choose(s Symptom, r Replica) (step, section string) {
 			"If the new one, and the other replicas are running, set accept_results = %d on this replica. Then %s. "+
 			"If all replicas were wrong, instead restart them with again = %d", s.Seq, r.restart(database), s.Again), "docs/recovery.md#a-restart-changes-a-result"
 	case NotEmpty:
-		return fmt.Sprintf("Have the program start the application with an empty state, or implement pbft.Durable. "+
-				"Only if a fix has changed the initial state or its digest, restart all members with again = %d instead", s.Again),
-			"docs/own-storage.md#run-and-test-it"
+		return fmt.Sprintf(startEmpty, s.Again), "docs/own-storage.md#run-and-test-it"
 	case Postponed:
 		r.Durable = r.Durable && !r.Rebuilding
 		return fmt.Sprintf("Can the fix charge the block's budget as the earlier program did? If so, correct it. If not, set accept_results = %d on this replica, "+

@@ -37,6 +37,15 @@ func configOf(t *testing.T, c *bt.Chain, list dirs) (Config, *strings.Builder) {
 	return cfg, warnings
 }
 
+// save passes Partial if the directories need it only because they are no intact quorum, or have recorded a fork.
+func save(t *testing.T, cfg Config) (backup.Summary, error) {
+	quiet := cfg
+	quiet.Warn = func(string, ...any) {}
+	_, err := Save(t.Context(), io.Discard, quiet)
+	cfg.Partial = cfg.Partial || errors.Is(err, ErrUnproven)
+	return Save(t.Context(), io.Discard, cfg)
+}
+
 // decided writes the blocks from first to last, and their commit certificate.
 func decided(c *bt.Chain, first, last message.Seq) bt.Step {
 	return bt.Steps(c.Logged(first, last), bt.Cert(c.Commit(last)))
@@ -76,7 +85,7 @@ func TestForgedRecords(t *testing.T) {
 	} {
 		cfg, warnings := configOf(t, c, dirs{{c.Owner(0, false), forged}, {c.Owner(1, false)}, correct})
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err, name)
 		require.Equal(t, c.Points[3], s.Last, name)
@@ -89,20 +98,22 @@ func TestForkedDirectories(t *testing.T) {
 	c := bt.New(2, 1)
 	cfg, _ := configOf(t, c, dirs{{decided(c, 1, 2)}, {decided(c.Fork(2), 1, 2)}})
 
-	_, err := Save(t.Context(), io.Discard, cfg)
+	_, err := save(t, cfg)
 
 	require.ErrorIs(t, err, ErrForked)
 }
 
-// The record of a fork gets one warning, and prevents no backup, because its member may be faulty (spec K2).
+// The record of a fork needs consent, and then gets one warning (spec K2).
 func TestRecordedFork(t *testing.T) {
 	c := bt.New(2, 1)
 	forked := bt.Persist(core.Record{Kind: core.RecordForked, Forked: &core.ForkedError{Decided: c.Points[2], Other: c.Fork(2).Points[2]}})
 	all := quorum(c, decided(c, 1, 2), forked, forked)
 	for _, list := range []dirs{all[:1], all} {
 		cfg, warnings := configOf(t, c, list)
+		_, err := Save(t.Context(), io.Discard, cfg)
+		require.ErrorIs(t, err, ErrUnproven)
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err)
 		require.Equal(t, c.Points[2], s.Last)
@@ -123,7 +134,7 @@ func TestUnusableDirectories(t *testing.T) {
 	} {
 		cfg, _ := configOf(t, test.chain, dirs{{test.log}})
 
-		_, err := Save(t.Context(), io.Discard, cfg)
+		_, err := save(t, cfg)
 
 		require.ErrorContains(t, err, reason)
 	}
@@ -147,7 +158,7 @@ func TestOldestState(t *testing.T) {
 		cfg, _ := configOf(t, c, dirs{{blocks, bt.Again(1), newest, test.older}})
 		cfg.Oldest, cfg.Accept = true, test.accept
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err, name)
 		require.Equal(t, c.Points[test.begins], s.Snapshot.Point, name)
@@ -160,7 +171,7 @@ func TestOriginIsNeverOutdated(t *testing.T) {
 	cfg, _ := configOf(t, c, dirs{{decided(c, 5, 8), bt.Again(1), origin, confirmed(c, 8, 1)}})
 	cfg.Oldest = true
 
-	s := bt.Must(Save(t.Context(), io.Discard, cfg))
+	s := bt.Must(save(t, cfg))
 
 	require.True(t, s.Inherited)
 }
@@ -170,7 +181,7 @@ func TestWholeLogIsSaved(t *testing.T) {
 	c, state := bt.New(60, 1), message.Digest{1}
 	cfg, _ := configOf(t, c, dirs{{decided(c, 1, 30), decided(c, 31, 60), bt.Cert(c.Checkpoint(4, state, state, 0))}})
 
-	s := bt.Must(Save(t.Context(), io.Discard, cfg))
+	s := bt.Must(save(t, cfg))
 
 	require.Equal(t, c.Points[60], s.Last)
 	require.Len(t, s.States(), 1)
@@ -200,7 +211,7 @@ func TestWhichPreparedBlocksAreSaved(t *testing.T) {
 	} {
 		cfg, warnings := configOf(t, c, test.dirs)
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err, name)
 		require.Equal(t, c.Points[test.last], s.Last, name)
@@ -262,7 +273,7 @@ func TestWhichSnapshotIsBelieved(t *testing.T) {
 	} {
 		cfg, _ := configOf(t, c, test.dirs)
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err, name)
 		require.Equal(t, test.used, s.Snapshot != nil, name)
@@ -295,7 +306,7 @@ func TestRetiredCertificates(t *testing.T) {
 	} {
 		cfg, _ := configOf(t, test.chain, test.dirs)
 
-		s, err := Save(t.Context(), io.Discard, cfg)
+		s, err := save(t, cfg)
 
 		require.NoError(t, err, name)
 		require.Equal(t, uint64(13-test.begins), s.Blocks, name)
@@ -310,7 +321,7 @@ func TestAcceptedSnapshot(t *testing.T) {
 	cfg, _ := configOf(t, c, dirs{{confirmed(old, 8, 0)}, {confirmed(c, 8, 0), decided(c, 9, 9)}})
 	cfg.Accept = 8
 
-	s := bt.Must(Save(t.Context(), io.Discard, cfg))
+	s := bt.Must(save(t, cfg))
 
 	require.False(t, bt.Must(s.Authority(c.Epochs)).Outdated())
 }
