@@ -418,6 +418,7 @@ func TestEachFailedReadingIsReported(t *testing.T) {
 		"two epochs": {c, dirs{{c.Owner(4, false), confirmed(old, 8, 0), confirmed(c, 4, 0)}}},
 	} {
 		cfg, _ := configOf(t, test.chain, test.dirs)
+		cfg.Partial = len(test.dirs) < 3
 		successes := 0
 		for i := range cfg.Logs {
 			cfg.Logs[i].FS = failingFS{cfg.Logs[i].FS, &successes}
