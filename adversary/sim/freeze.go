@@ -161,6 +161,8 @@ func (h *host) replaceExecutor(s *snapshot) {
 		return
 	}
 	x.lastBlock = old.lastBlock
-	x.memory, x.wrongFrom, x.wrongOnce, h.app = old.memory, old.wrongFrom, old.wrongOnce, x
+	x.wrongFrom = old.wrongFrom
+	x.wrongOnce = old.wrongOnce
+	h.app = x
 	h.closeReplaced(1)
 }

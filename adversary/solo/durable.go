@@ -163,7 +163,8 @@ func (p *play) forgetAll([]step) {
 // openAgain replaces the second replica's instance by one in the given directory.
 func (p *play) openAgain(dir string) {
 	a := p.two
-	p.at, a.given, a.restarted = a, nil, true
+	p.at = a
+	a.restarted = true
 	a.call("Close")
 	a.close()
 	a.doing = constructor

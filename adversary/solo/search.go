@@ -338,12 +338,9 @@ func (p *play) explain(steps int) {
 	d, memory := p.found, p.two.lent
 	lends := p.cause == Borrowed || p.cause == Kept
 	if !lends {
-		memory = nil
-		for _, g := range slices.Concat(p.one.given, p.two.given) {
-			memory = append(memory, g.result)
-		}
+		memory = p.two.given
 	}
-	if lends || p.cause == Shared || d.rule == resultIsGiven {
+	if lends || p.cause == Shared {
 		d.kept = newParts(p.at.app, memory...).kept
 	}
 	if d.what == nothing {
