@@ -3,7 +3,6 @@ package agreed
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -47,8 +46,7 @@ func (t *Time) Start(r *pbft.Replica, cfg Config) {
 		Replica: r, Self: id, Wall: cfg.Wall, Limit: cfg.Limit, Logger: cmp.Or(cfg.Logger, slog.Default()).With("replica", id),
 		Source: func() readings.Source { return source{t} },
 	}
-	submit := readings.Attach(r, teller)
-	teller.Submit = func(reading []byte) error { return lasting(submit(reading)) }
+	teller.Submit = readings.Attach(r, teller)
 	t.lock()
 	t.teller = teller
 	t.mu.Unlock()
@@ -78,12 +76,4 @@ func (s source) Due(key message.PublicKey, members *message.Members, now *readin
 		return nil
 	}
 	return Reading(readings.Time(now.Earliest))
-}
-
-// lasting returns the error of a submission only if the next attempt would fail too.
-func lasting(err error) error {
-	if err == nil || errors.Is(err, pbft.ErrOverloaded) || errors.Is(err, pbft.ErrSessionExpired) {
-		return nil
-	}
-	return fmt.Errorf("agreed: submit a clock reading: %w; if the application has Admit or AdmitClient, accept operations for which IsReading is true", err)
 }

@@ -339,12 +339,13 @@ type strict struct{ *auction }
 
 func (strict) Admit(op []byte) error { return new(time.Time).UnmarshalText(op) }
 
-func TestReadingsAreRefused(t *testing.T) {
+func TestReadingsPassByAdmit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, []*wall{{}, {}, {}, {}}, 0, func(cfg *pbft.Config) { cfg.Application = strict{cfg.Application.(*auction)} })
 		c.submit(t, time.Now())
 		time.Sleep(time.Second)
-		require.ErrorContains(t, c.apps[0].Time.Trouble(), "IsReading")
+		require.NoError(t, c.apps[0].Time.Trouble())
+		require.WithinDuration(t, time.Now(), c.apps[0].Time.Now(), 2*time.Second)
 	})
 }
 

@@ -236,8 +236,7 @@ func (t *Time) UnmarshalJSON(b []byte) error {
 // Use Reading in tests, with a member's key in pbft.Op.Client.
 func Reading(at time.Time) []byte { return readings.AtLeast(at) }
 
-// IsReading reports whether op has the format of a reading. An application that implements pbft.Admitter or
-// pbft.ClientAdmitter must admit such operations. Replica.Submit refuses them.
+// IsReading reports whether op has the format of a reading. Replica.Submit refuses such operations.
 func IsReading(op []byte) bool {
 	_, ok := readings.ParseAtLeast(op)
 	return ok

@@ -99,6 +99,8 @@ func TestProxyMayPassOnAListedHost(t *testing.T) {
 	simulate(t, Config{AllowedHosts: []string{"gateway.example"}}, func(t *testing.T, r *rig) {
 		r.send(operations, "a", "Host: gateway.example:443").gets("a")
 		r.send(operations, "a", "Host: other.example").fails(forbidden)
+		r.send(operations, "a", "Host: gateway.example", "X-Forwarded-For: 192.0.2.1").gets("a")
+		r.send(operations, "a", "Host: localhost", "X-Forwarded-For: 192.0.2.1").fails(forbidden)
 		r.send(operations, "a", "Host: gateway.example", "Sec-Fetch-Site: cross-site").fails(forbidden)
 	})
 }

@@ -1,6 +1,7 @@
 package httpgateway
 
 import (
+	"cmp"
 	_ "embed"
 	"net/http"
 	"net/url"
@@ -92,8 +93,9 @@ func (x *exchange) requireOwnMachine() *problem {
 	if !origin.Loopback(x.r.RemoteAddr) {
 		return forbidden.with("without authentication, the gateway serves only its own machine")
 	}
-	if err := origin.CheckHost(x.r, x.g.cfg.AllowedHosts); err != nil {
-		return forbidden.with("%v; that proxy must then authenticate its callers", err)
+	hosts := x.g.cfg.AllowedHosts
+	if err := cmp.Or(origin.CheckHost(x.r, hosts), origin.CheckProxy(x.r, hosts)); err != nil {
+		return forbidden.with("%v; that proxy must then authenticate its callers, or else set --tokens", err)
 	}
 	return nil
 }

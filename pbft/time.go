@@ -17,10 +17,7 @@ func init() {
 	readings.Attach = func(replica any, t *readings.Teller) func([]byte) error {
 		r := replica.(*Replica)
 		r.teller.Store(t)
-		return func(reading []byte) error {
-			_, err := r.submit(context.Background(), reading, r.local.SubmitReading)
-			return err
-		}
+		return r.submitReading
 	}
 }
 
@@ -44,7 +41,8 @@ func (r *Replica) agendaSource() readings.Source {
 	return s
 }
 
-// submitReading returns an error only if the next attempt would fail too.
+// submitReading returns an error only if the next attempt would fail too. It passes by Admit and AdmitClient, which expect
+// the application's own operations.
 func (r *Replica) submitReading(reading []byte) error {
 	if most := r.Door().Limits().OpBytes; len(reading) > most {
 		return fmt.Errorf("%w: no deadline runs, because a clock reading exceeds the genesis's op_bytes of %d", ErrTooLarge, most)

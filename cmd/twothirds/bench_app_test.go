@@ -69,7 +69,10 @@ func TestBenchSignedUsers(t *testing.T) {
 	require.Positive(t, r.Work.Succeeded)
 	require.EqualValues(t, r.Acknowledged, r.Work.Succeeded+r.Work.Refused) // a delayed bid can be outbid
 
-	r = benchResult(t, flags+"--ops low --for 100ms")
+	stdout, stderr, code := program(t, strings.Fields("bench --json --warm 0 --ops low --for 100ms "+flags)...)
+	require.Equal(t, 1, code, stderr)
+	r = benchmarks.Result{}
+	require.NoError(t, json.Unmarshal([]byte(stdout), &r))
 	require.EqualValues(t, r.Acknowledged, r.Work.Refused)
 	require.Contains(t, r.Work.Warning, "NO WORK WAS DONE")
 }

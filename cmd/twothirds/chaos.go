@@ -156,6 +156,9 @@ func (o *chaosFlags) run(cmd *cobra.Command, args []string) error {
 		if r.Failure != nil { // An interrupt must not hide it, least of all if the cleanup has failed.
 			return &cli.ExitError{Code: cli.ExitFailed, Text: err.Error()}
 		}
+		if err == nil && r.Work != nil && r.Work.Succeeded == 0 && r.Work.Refused > 0 {
+			return errNoWork
+		}
 	}
 	return failed(cmd.Context(), err)
 }

@@ -67,7 +67,7 @@ func gatewayCommand() *cobra.Command {
 				return err
 			}
 			logging.Merge(&f.LogFormat, &f.LogLevel)
-			log := logging.Logger()
+			log := logging.Queued(cmd)
 			cluster, err := f.resolve(file)
 			if err != nil {
 				return err

@@ -70,7 +70,7 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 		Example: "  twothirds key --out net/http.pem\n  twothirds http-gateway --genesis net/genesis.toml --key net/http.pem",
 		Args:    cobra.NoArgs,
 		PreRun:  cli.Serve,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.genesis, "genesis", "", "path to the cluster's genesis.toml (required)")
@@ -100,7 +100,8 @@ func (f *httpGatewayFlags) command() *cobra.Command {
 	return cmd
 }
 
-func (f *httpGatewayFlags) run(ctx context.Context) error {
+func (f *httpGatewayFlags) run(cmd *cobra.Command) error {
+	ctx := cmd.Context()
 	secure, err := f.prepare()
 	if err != nil {
 		return cli.Usage(err)
@@ -113,7 +114,7 @@ func (f *httpGatewayFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	log := f.logging.Logger()
+	log := f.logging.Queued(cmd)
 	l, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return cli.NotStarted(fmt.Errorf("%w; try again, or set --listen to another address", err), false)

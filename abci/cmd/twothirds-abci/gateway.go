@@ -51,7 +51,7 @@ func gatewayCommand() *cobra.Command {
 			if _, _, err := twothirds.ReadGenesis(cfg.Genesis); err != nil {
 				return usage(err)
 			}
-			cfg.Logger = logging.LoggerTo(cmd.ErrOrStderr())
+			cfg.Logger = logging.Queued(cmd)
 			fitGateway(&cfg, limits.Descriptors())
 			return failed(gateway.Run(cmd.Context(), cfg))
 		},

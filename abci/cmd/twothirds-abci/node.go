@@ -117,7 +117,8 @@ func (n *nodeFlags) run(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("min-interval") {
 		cfg.MinInterval = cmp.Or(cfg.MinInterval, -1)
 	}
-	cfg.EmptyInterval, cfg.Engine.Logger = cmp.Or(cfg.EmptyInterval, -1), n.logging.LoggerTo(cmd.ErrOrStderr())
+	cfg.EmptyInterval = cmp.Or(cfg.EmptyInterval, -1)
+	cfg.Engine.Logger = n.logging.Queued(cmd)
 	release := limits.SetAside(fitNode(&cfg, limits.Descriptors()))
 	defer release()
 	switch n.app {

@@ -42,22 +42,35 @@ func Cross(r *http.Request) bool {
 // CheckHost returns an error unless a request names loopback or one of the hosts.
 func CheckHost(r *http.Request, hosts []string) error {
 	name := hostName(r.Host)
-	listed := slices.ContainsFunc(hosts, func(host string) bool { return strings.EqualFold(strings.Trim(host, "[]"), name) })
-	if listed || Loopback(r.Host) {
+	if listed(name, hosts) || Loopback(r.Host) {
 		return nil
 	}
 	return fmt.Errorf("this port answers only at localhost or a loopback address; if a proxy passes the name %.100q on, list it with --allow-host", name)
 }
 
+// CheckProxy returns an error if a proxy that shows itself has sent a request, unless the request names one of the hosts.
+// Such a proxy may name loopback, or let its own callers do so.
+func CheckProxy(r *http.Request, hosts []string) error {
+	name := hostName(r.Host)
+	if listed(name, hosts) || !proxied(r) {
+		return nil
+	}
+	return fmt.Errorf("the request has come through a proxy; if the proxy is yours, list the name %.100q with --allow-host", name)
+}
+
+func listed(name string, hosts []string) bool {
+	return slices.ContainsFunc(hosts, func(host string) bool { return strings.EqualFold(strings.Trim(host, "[]"), name) })
+}
+
+func proxied(r *http.Request) bool {
+	headers := []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip"}
+	return slices.ContainsFunc(headers, func(header string) bool { return r.Header.Get(header) != "" })
+}
+
 // Local reports whether a request comes from a program or a person on this machine, as far as that can be known: not
 // from a web page, and not through a proxy that shows itself.
 func Local(r *http.Request) bool {
-	for _, header := range []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip"} {
-		if r.Header.Get(header) != "" {
-			return false
-		}
-	}
-	return Loopback(r.RemoteAddr) && Loopback(r.Host) && !Cross(r)
+	return !proxied(r) && Loopback(r.RemoteAddr) && Loopback(r.Host) && !Cross(r)
 }
 
 // Loopback reports whether a host, with or without a port, is on the loopback interface. An IPv4 address in IPv6

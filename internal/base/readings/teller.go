@@ -31,7 +31,7 @@ func (aheadError) Error() string {
 		"and until the agreed time has come, earlier deadlines expire at once and durations do not end; docs/time.md has the repair"
 }
 
-// Attach has a *pbft.Replica report the time and the trouble of a Teller. It returns a function like Replica.Submit,
+// Attach has a *pbft.Replica report the time and the trouble of a Teller. It returns a function that submits a reading,
 // which the replica's other operations cannot crowd out. Package pbft sets it.
 var Attach func(replica any, t *Teller) (submit func(reading []byte) error)
 

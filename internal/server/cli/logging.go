@@ -4,15 +4,22 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log"
+	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // LogFlags are the flags --log-format and --log-level of a server.
-type LogFlags struct{ setup.Logging }
+type LogFlags struct {
+	setup.Logging
+
+	queue *logQueue // nil before Queued
+}
 
 // Add declares the flags. If the log is JSON, the error with which the command ends is logged as JSON too.
 func (l *LogFlags) Add(cmd *cobra.Command) {
@@ -24,6 +31,9 @@ func (l *LogFlags) Add(cmd *cobra.Command) {
 			return &ExitError{ExitUsage, fmt.Sprintf("--%s %s", strings.ReplaceAll(key, "_", "-"), what)}
 		}
 		err := run(cmd, args)
+		if l.queue != nil {
+			l.queue.finish()
+		}
 		if err == nil || err.Error() == "" || !l.JSON() {
 			return err
 		}
@@ -33,6 +43,17 @@ func (l *LogFlags) Add(cmd *cobra.Command) {
 		}
 		return &ExitError{Code: ExitFailed}
 	}
+}
+
+// Queued returns the logger of a command that is about to serve. From then on, its standard error does not block.
+func (l *LogFlags) Queued(cmd *cobra.Command) *slog.Logger {
+	l.queue = &logQueue{out: cmd.ErrOrStderr(), direct: l.LoggerTo(cmd.ErrOrStderr())}
+	if log.Writer() == l.queue.out { // slog's default logger writes there too, unless the program has replaced it
+		log.SetOutput(l.queue)
+	}
+	cmd.Root().SetErr(l.queue) // for the error with which the command ends
+	cmd.SetContext(measure.WithLogging(cmd.Context(), l.queue.problem))
+	return l.LoggerTo(l.queue)
 }
 
 // Merge combines the flags with the settings of a file, and stores the result in both. The flags take precedence.
