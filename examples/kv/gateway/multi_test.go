@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -123,12 +124,12 @@ func TestVersions(t *testing.T) {
 func TestBrowser(t *testing.T) {
 	a := newAlone(t)
 	_, addr := serve(t, gateway.Config{Doer: a})
-	for _, start := range []string{"POST /", "PUT /", "SET /a", "DEL /a?b=%20", "POST /" + strings.Repeat("a", 70_000)} {
+	for _, start := range []string{"POST /", "PUT /", "SET /a", "DEL /a?b=%20", "POST /" + strings.Repeat("a", 10_000)} {
 		u := dial(t, addr)
 		_, err := fmt.Fprintf(u.nc, "%s HTTP/1.1\r\nHost: %s\r\n\r\nSET a 1\r\n", start, addr)
 		require.NoError(t, err)
-		for u.read() != "EOF" {
-		}
+		require.Contains(t, u.read(), "HTTP is not supported", start)
+		_, _ = io.Copy(io.Discard, u.in) // until the gateway closes the connection
 	}
 	require.Zero(t, a.operations())
 }
