@@ -160,6 +160,11 @@ func (l lender) Execute(b *pbft.Block) [][]byte {
 	}
 	results := l.Application.Execute(b)
 	l.actor.given = slices.Clone(results)
+	for i := range results {
+		if b.Postponed(i) { // the replica ignores that result
+			l.actor.given[i] = nil
+		}
+	}
 	if is[pbft.Durable](l.Application) {
 		l.actor.metas[b.Seq] = b.Meta(results)
 	}
