@@ -15,7 +15,6 @@ import (
 // sources lists, for each page, the tested files from which its Go code is taken.
 var sources = map[string][]string{
 	"docs/application.md":       {"examples/tally/*.go", "examples/tally/add/main.go", "examples/auction/*.go", "internal/dev/guides/*.go"},
-	"docs/editions.md":          {"examples/released/auction/older.go"},
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "internal/dev/guides/application_test.go", "internal/dev/guides/time_test.go"},
 	"docs/client.md":            {"internal/dev/guides/client_test.go", "internal/dev/guides/events_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go", "internal/dev/guides/fencing_test.go", "fence/example_test.go"},
