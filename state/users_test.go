@@ -39,7 +39,7 @@ func envelope(t testing.TB, user, deployment string, nonce uint64, payload strin
 
 // Each refusal of an envelope leaves the nonce unused, and a refusal of the rules uses it (spec X20).
 func TestEnvelopes(t *testing.T) {
-	s := statetest.Open(t, signedRules)
+	s := statetest.Test{Level3: true}.Open(t, signedRules)
 	valid, refused := envelope(t, "alice", "shop", 1, "pay 5"), envelope(t, "alice", "shop", 2, "no")
 	for _, step := range []struct {
 		op   []byte
@@ -68,7 +68,7 @@ func TestEnvelopes(t *testing.T) {
 
 // A nonce is accepted once, unless a window of higher ones has been used (spec X20).
 func TestNoncesAgreeWithAModel(t *testing.T) {
-	s := statetest.Open(t, signedRules)
+	s := statetest.Test{Level3: true}.Open(t, signedRules)
 	random, used, outcomes := rand.New(rand.NewPCG(1, 2)), make(map[uint64]bool), make(map[string]int)
 	for i := range uint64(500) {
 		nonce, higher := i/2+random.Uint64N(150), 0
