@@ -42,8 +42,10 @@ func TestNoClusterRisesToLevel4(t *testing.T) {
 					requests++
 				}
 			})
+			sc := sim.Scenario{Levels: sim.Levels{First: first}, Byzantine: []sim.Liar{{Replica: replica, Behaviour: "level-4"}}}
+			sc.Trickle = clock.Second // so that the members have time for several statements
 
-			r := sim.Play(sim.Scenario{Levels: sim.Levels{First: first}, Byzantine: []sim.Liar{{Replica: replica, Behaviour: "level-4"}}}, count)
+			r := sim.Play(sc, count)
 
 			require.Nil(t, r.Failure, "from level %d", first)
 			require.EqualValues(t, rises, r.Marks["next feature level"], "from level %d", first)
