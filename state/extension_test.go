@@ -104,12 +104,25 @@ func TestHiddenStoreIsAProblem(t *testing.T) {
 	}
 }
 
+// Before the first checkpoint, the start refuses a wrapper that is no pbft.Durable without executing a block (spec X7).
+func TestHiddenStoreDoesNotStartEmpty(t *testing.T) {
+	withSingle(t, func(t *testing.T, s *single) {
+		s.tune = func(cfg *pbft.Config) { cfg.Application = struct{ pbft.Application }{s.store} }
+		require.NoError(t, s.restart(counting(1, ""), 0))
+		require.NoError(t, s.submit("first"))
+
+		require.ErrorContains(t, s.restart(counting(1, ""), 0), "embedding a *state.Store")
+	})
+}
+
 // A wrapper that is no pbft.Durable gets all blocks again after a restart, although its store has them already.
 func TestErrorNamesAHiddenStore(t *testing.T) {
 	withSingle(t, func(t *testing.T, s *single) {
 		s.tune = func(cfg *pbft.Config) { cfg.Application = struct{ pbft.Application }{s.store} }
 		require.NoError(t, s.restart(counting(1, ""), 0))
-		require.NoError(t, s.submit("first"))
+		for s.replica.Status().Stable.Seq == 0 {
+			require.NoError(t, s.submit("more"))
+		}
 
 		err := s.restart(counting(1, ""), 0)
 		if err == nil {

@@ -84,7 +84,8 @@ const fixInNewVersion = "The fix needs a new version of the rules, and the old v
 // HookPanic is the advice after a panic in a function that decides no result.
 const HookPanic = "That function decides no result, so its fix needs no new version (docs/recovery.md#a-hook-panics)"
 
-const startEmpty = "Have the program start the application with an empty state, or implement pbft.Durable. " +
+const startEmpty = "Have the program start the application with an empty state, or implement pbft.Durable, " +
+	"for example by embedding a *state.Store that it wraps. " +
 	"Only if a fix has changed the initial state or its digest, restart all members with again = %d instead"
 
 // choose returns the remedy for a symptom, and the section of the manual that explains it.
