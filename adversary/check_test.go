@@ -192,9 +192,9 @@ func (a *reusing) Execute(b *pbft.Block) [][]byte {
 	return out
 }
 
-// The replica copies the results of each block.
-func TestBufferMayBeReusedInTheNextBlock(t *testing.T) {
-	adversary.Check(t, adversary.ForApp(func() *reusing { return &reusing{out: make([]byte, 0, 1<<16)} }), adversary.Workload(add), adversary.Worlds(2))
+func TestInnerReusing(t *testing.T) {
+	inner(t)
+	adversary.Check(t, adversary.ForApp(func() *reusing { return &reusing{out: make([]byte, 0, 1<<16)} }), adversary.Workload(add), quick)
 }
 
 // asserting is an application that fails its test once its sum reaches 1000.
@@ -263,6 +263,7 @@ func TestFaultsOfApplications(t *testing.T) {
 		"TestInnerNondeterministic": `(?s)new replicas do not start in the same state\n.*sum.total +one replica: +\d`,
 		"TestInnerRare":             `(?s)Execute is not deterministic.*Execute +\S*check_test.go:\d+.*a replay did not reproduce it`,
 		"TestInnerRetaining":        `(?s)Execute keeps an operation's bytes without copying them.*retaining.value points into`,
+		"TestInnerReusing":          `(?s)Execute overwrites a result that it has returned.*reusing.out shares memory with a result`,
 		"TestInnerAsserting":        `(?s)Execute calls runtime.Goexit on .*, as a failed test assertion does.*not replayed`,
 		"TestInnerRun":              `(?s)Execute is not deterministic.*results_test.go:\d+.*"guess \d+"`,
 		"TestInnerGuesser":          `(?s) replicas return different results for .*results_test.go:\d+.*one replica: +"guess \d+"\n.* the other: +"guess \d+"`,

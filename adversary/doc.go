@@ -14,8 +14,9 @@
 // These invariants are always checked: replicas agree on blocks, results and states, also across restarts and
 // snapshots; an acknowledged operation is never lost; every request is decided after the network heals; no correct
 // replica is convicted of misbehaviour; and every replica follows the specification. docs/internals/simulator.md has
-// the full list. The simulator also finds applications that keep an operation's bytes without copying them. Add your
-// own checks as an [Invariant]. Byzantine replicas behave as package liar defines, or as your own [Behaviour] does.
+// the full list. The simulator also finds applications that keep an operation's bytes without copying them, or change a
+// result after returning it. Add your own checks as an [Invariant]. Byzantine replicas behave as package liar defines,
+// or as your own [Behaviour] does.
 //
 // [Check] searches many scenarios, [Run] runs one, [Replay] runs a scenario file, and [Fuzz] lets Go's fuzzer choose
 // scenarios. [Upgrade] tests a rolling upgrade of an application. Package explore visits every state of a small

@@ -24,8 +24,8 @@ type Application interface {
 	// Block.Each bounds what the whole block writes and returns.
 	//
 	// The block and all that it points to are valid only during the call. The application may overwrite an operation's
-	// bytes to decode them in place, and should copy what it keeps. The replica copies the results when Execute returns, so
-	// a later operation of the same block must not overwrite one.
+	// bytes to decode them in place, and must copy what it keeps. A result must not change after it is returned, so do
+	// not reuse its buffer or return state that is later overwritten. The replica never writes to a result.
 	Execute(b *Block) [][]byte
 
 	// Digest returns a hash of the state after the last Execute, or of the initial state. It is called at each

@@ -24,6 +24,7 @@ type executor struct {
 	seq    message.Seq // of Point; 0 before the process's first start
 	opened message.Seq // what a durable application had stored when it was opened
 
+	memory    memoryRules
 	wrongFrom message.Seq // first block affected by a bit flip, or 0
 	wrongOnce bool        // it affects only the results of that block
 	mistake   int         // 1-based index of the Mistake that has corrupted the state, or 0
@@ -52,7 +53,7 @@ func (h *host) newExecutor() *executor {
 	if err != nil {
 		panic(err) // the scenario has been validated
 	}
-	x := &executor{host: h, app: h.openApp()}
+	x := &executor{host: h, app: h.openApp(), memory: memoryRules{off: w.ownsOperations}}
 	h.instances = append(h.instances, x.app)
 	x.bound = exec.Bind(intercepted{x})
 	x.bound.Resolve(x.app)
@@ -145,7 +146,7 @@ func (a intercepted) Execute(b *pbft.Block) [][]byte {
 	if w := x.host.w; w.sc.ChargeFactor > 1 && !w.runsChainApp() {
 		exec.FilterCharges(b, w.sc.inflate)
 	}
-	results := x.executeLent(b)
+	results := x.memory.execute(x.app, b, x.host.id)
 	x.lastOps = make([]pbft.Op, 0, len(x.given))
 	for i := range x.given {
 		op := &x.given[i]

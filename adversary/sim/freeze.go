@@ -161,8 +161,6 @@ func (h *host) replaceExecutor(s *snapshot) {
 		return
 	}
 	x.lastBlock = old.lastBlock
-	x.wrongFrom = old.wrongFrom
-	x.wrongOnce = old.wrongOnce
-	h.app = x
+	x.memory, x.wrongFrom, x.wrongOnce, h.app = old.memory, old.wrongFrom, old.wrongOnce, x
 	h.closeReplaced(1)
 }

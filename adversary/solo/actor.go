@@ -22,12 +22,12 @@ type actor struct {
 	tester  *Tester
 	metas   map[message.Seq][]byte       // what a Durable application must store with each block
 	numbers map[message.SessionID]uint64 // of the last request in each session
-	given   [][]byte                     // the results of the last block, before the replica has copied them
-	lent    [][]byte                     // the operations that Execute has received, and the buffers of queries
-	buffer  []byte                       // in which queries are lent
-	doing   string                       // the method that was called last
-	seq     message.Seq                  // of the last block
-	budget  *budget                      // refuses a charge in the current block; nil outside that trial
+	given   []given
+	lent    [][]byte    // the operations that Execute has received, and the buffers of queries
+	buffer  []byte      // in which queries are lent
+	doing   string      // the method that was called last
+	seq     message.Seq // of the last block
+	budget  *budget     // refuses a charge in the current block; nil outside that trial
 
 	postponed  []int // the positions of those operations in the last block
 	awaitsTime bool  // a block has postponed an operation until the members have read their clocks
@@ -40,6 +40,12 @@ const (
 	reopening    = "the constructor, in a directory that has a state,"
 	freezeWriter = "Freeze's writer"
 )
+
+// given is a result that Execute has returned, with a copy to detect later changes.
+type given struct {
+	op          []byte
+	result, was []byte
+}
 
 func (x *Tester) newActor(in *instance) *actor {
 	return &actor{instance: in, tester: x, numbers: map[message.SessionID]uint64{}, metas: map[message.Seq][]byte{}}
@@ -76,6 +82,7 @@ type misuse struct {
 const (
 	resultForEach = "Return exactly one result for each operation, in the order of the block. Rejected operations need a result too."
 	abortIsLocal  = "Abort is for a failure of one replica, such as that of its disk. If an operation causes it, every replica stops, and clients can send any bytes. Return a result that rejects the operation."
+	resultIsGiven = "A result must not change after Execute returns it, because the replica sends it later and caches it for retries. Allocate each result, or return a copy made with bytes.Clone."
 )
 
 // thisOp is a placeholder in misuse.what for the operation at which the violation occurred.
@@ -108,7 +115,13 @@ func (a *actor) execute(seq message.Seq, ops []step, lends bool) [][]byte {
 	if len(out) != len(ops) {
 		panic(misuse{what: fmt.Sprintf("Execute returns %s for %s", count(len(out), "result"), count(len(ops), "operation")), rule: resultForEach})
 	}
-	copy(results, out)
+	if !lends { // otherwise a result may be part of an operation that the test has overwritten
+		a.checkGiven()
+	}
+	for i := range out {
+		results[i] = bytes.Clone(out[i])
+		a.given = append(a.given, given{ops[i].op.Data, out[i], results[i]})
+	}
 	for i := range data {
 		if lends && ops[i].treated {
 			overwrite(data[i])
@@ -144,7 +157,7 @@ func (a *actor) batch(ops []step) exec.Batch {
 	return b
 }
 
-// lender records the bytes that an application is lent, those that it returns, and those that a Durable one must store.
+// lender records the bytes that an application is lent, and those that a Durable one must store.
 type lender struct {
 	pbft.Application
 	actor *actor
@@ -159,12 +172,6 @@ func (l lender) Execute(b *pbft.Block) [][]byte {
 		exec.FilterCharges(b, l.actor.budget.filter(b.Ops))
 	}
 	results := l.Application.Execute(b)
-	l.actor.given = slices.Clone(results)
-	for i := range results {
-		if b.Postponed(i) { // the replica ignores that result
-			l.actor.given[i] = nil
-		}
-	}
 	if is[pbft.Durable](l.Application) {
 		l.actor.metas[b.Seq] = b.Meta(results)
 	}
@@ -189,6 +196,19 @@ func (a *actor) perform(ops []step) [][]byte {
 func (a *actor) performAll(script []step) {
 	for _, ops := range split(script) {
 		a.perform(ops)
+	}
+}
+
+// checkGiven panics if a result has changed.
+func (a *actor) checkGiven() {
+	for _, g := range a.given {
+		if !bytes.Equal(g.result, g.was) {
+			op := named(a.app, g.op)
+			panic(misuse{what: "Execute overwrites a result that it has returned: the result of " + op, rule: resultIsGiven, values: []value{{
+				path:  "the result of " + op,
+				sides: [2]string{pbft.DescribeResult(a.app, g.op, g.was), pbft.DescribeResult(a.app, g.op, g.result)},
+			}}})
+		}
 	}
 }
 
@@ -251,10 +271,11 @@ func (a *actor) admit(op *Op) {
 	}
 }
 
-// shares reports whether result i of the last block overlaps another of them in memory.
-func (a *actor) shares(i int) bool {
-	for k := range a.given {
-		if k != i && overlap(a.given[i], a.given[k]) {
+// shares reports whether result i of the last n results overlaps another of them in memory.
+func (a *actor) shares(i, n int) bool {
+	last := a.given[len(a.given)-n:]
+	for k := range last {
+		if k != i && overlap(last[i].result, last[k].result) {
 			return true
 		}
 	}

@@ -163,8 +163,7 @@ func (p *play) forgetAll([]step) {
 // openAgain replaces the second replica's instance by one in the given directory.
 func (p *play) openAgain(dir string) {
 	a := p.two
-	p.at = a
-	a.restarted = true
+	p.at, a.given, a.restarted = a, nil, true
 	a.call("Close")
 	a.close()
 	a.doing = constructor

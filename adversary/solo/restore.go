@@ -137,8 +137,7 @@ func (r *restoredState) shown() []value {
 func (p *play) restart([]step) {
 	old, snapshot := p.two.app, p.two.snapshot()
 	p.two.doing = constructor
-	p.two.instance = p.start(p.newDir())
-	p.two.restarted = true
+	p.two.instance, p.two.given, p.two.restarted = p.start(p.newDir()), nil, true
 	checkVerifier := p.two.verify(snapshot) // while it has another state, whose digest it might return
 	if err := p.two.restore(bytes.NewReader(snapshot), p.seq); err != nil {
 		panic(misuse{what: fmt.Sprintf("Restore rejects the snapshot taken after %s: %v", thisOp, err), rule: "Restore must accept everything that Snapshot writes."})

@@ -338,9 +338,12 @@ func (p *play) explain(steps int) {
 	d, memory := p.found, p.two.lent
 	lends := p.cause == Borrowed || p.cause == Kept
 	if !lends {
-		memory = p.two.given
+		memory = nil
+		for _, g := range slices.Concat(p.one.given, p.two.given) {
+			memory = append(memory, g.result)
+		}
 	}
-	if lends || p.cause == Shared {
+	if lends || p.cause == Shared || d.rule == resultIsGiven {
 		d.kept = newParts(p.at.app, memory...).kept
 	}
 	if d.what == nothing {

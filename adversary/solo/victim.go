@@ -145,7 +145,7 @@ func (v *victim) executeBlocks(members *message.Members) {
 			}
 			v.dieIn(time.Duration(v.Fraction * float64(elapsed) * float64(n+1) / float64(n)))
 		}
-		v.state.Seq = v.seq + 1
+		v.state.Seq, v.given = v.seq+1, nil
 		v.during("Execute", func() { v.perform(ops) })
 		if v.Every > 0 && (n+1)%v.Every == 0 {
 			v.during("Applied", func() { v.state.Applied = v.askApplied() })
