@@ -146,7 +146,7 @@ const hostile = "\x1b[2J\u202e\nblock 1"
 func record(t *testing.T) (second *cert.Proof) {
 	t.Chdir(t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
-	require.NoError(t, setuptest.Write("net", 1))
+	require.NoError(t, setuptest.WriteAtLevel("net", 1, message.BudgetLevel)) // edition 0 keeps the results out of the state
 	serve(t, 1, func(do func(user, payload string) *cert.Proof) {
 		do("alice", "tea=green")
 		second = do("bob", "tea=black")
