@@ -17,7 +17,7 @@ import (
 func TestBackupOfAPastEpoch(t *testing.T) {
 	longtest.Slow(t)
 	t.Chdir(t.TempDir())
-	says(t, 0, "testnet --out net")
+	says(t, 0, reservedTestnet(t, 4))
 	cluster, err := setup.ReadCluster("net/genesis.toml")
 	require.NoError(t, err)
 	var file bytes.Buffer

@@ -20,7 +20,8 @@ import (
 )
 
 const refoundHelp = `Restore a cluster from a backup, with one command at each organization. The restored cluster has a new id, the
-backup's last voters and the old limits. If the replica's log is newer than the backup, the command refuses.
+backup's last voters and the old limits. The command refuses if the replica's log is newer than the backup, or if
+it finds the old cluster still running. It can look for that only if node.toml names a key file.
 
   1. Every organization stops its replica.
   2. One organization runs this command. It prints the command for the others, with --nonce and --checksum.
@@ -29,7 +30,8 @@ backup's last voters and the old limits. If the replica's log is newer than the 
 
 Run it as the replica's user. It writes the new genesis and log, and turns outdated settings in node.toml into
 comments. The old genesis, epochs, log and state go into subdirectories named before-ID, and nothing is deleted.
-If the command is interrupted, run it again. Never run it for a key that has voted in the restored cluster.
+If the command is interrupted, run it again. If a replica loses its directory after it has run in the restored
+cluster, replace that member: a second run with its key could make it contradict its votes.
 The backup must be smaller than 128 GiB, and each replica needs disk space for a copy.
 
 If you have no backup, or the remaining logs are newer, make one after step 1. Each organization that still has

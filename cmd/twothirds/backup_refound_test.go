@@ -20,7 +20,7 @@ import (
 // The printed command works for the other replicas, which here share one genesis file.
 func TestRefoundPrintsTheOthersCommand(t *testing.T) {
 	t.Chdir(t.TempDir())
-	says(t, 0, "testnet --out net --replicas 5")
+	says(t, 0, reservedTestnet(t, 5))
 	writeEmptyBackup(t)
 
 	const first = "backup refound net.backup --config net/replica0/node.toml --remove 4 --replace 3=net/replica4/key.pem@127.0.0.1:9"
@@ -37,7 +37,7 @@ func TestRefoundPrintsTheOthersCommand(t *testing.T) {
 // A block may have been acknowledged although the log has only its prepare certificate (spec K5).
 func TestRestoresKeepNewerBlocks(t *testing.T) {
 	t.Chdir(t.TempDir())
-	says(t, 0, "testnet --out net")
+	says(t, 0, reservedTestnet(t, 4))
 	writeEmptyBackup(t)
 	log, err := wal.Open("net/replica1/log", wal.Options{})
 	require.NoError(t, err)

@@ -16,7 +16,8 @@
 // that nonce. No organization has to trust the first, because it sees every choice in the command line.
 //
 // The old logs may know more than the backup, such as later epochs or evidence against a member (past.go). The command uses
-// that knowledge to refuse a retired or convicted key and an outdated backup, unless the operator consents.
+// that knowledge to refuse a retired or convicted key and an outdated backup, unless the operator consents. It also refuses
+// while the old cluster still runs (running.go).
 //
 // It then replaces the genesis, sets the old log and state aside, and creates the new log. apply.go explains that order.
 //

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -20,9 +19,6 @@ import (
 // snapshots, so the command connects with the replica's key. It signs no message of the protocol.
 //
 // A peer with all blocks needs no snapshot. It sends no HOLDS, but silence proves nothing, so it must show block 1.
-
-// pollEvery is the time after which the peers are asked again how far they have executed.
-const pollEvery = 250 * time.Millisecond
 
 var errUnplaced = errors.New("the peers have passed that block, but fewer than f+1 of them show that it is this cluster's")
 
@@ -69,7 +65,7 @@ func (r *replica) askPeers(ctx context.Context, d demand) ([]message.ReplicaID, 
 	defer cancel()
 	c := newCensus(r.node.Cluster, d)
 	for {
-		if err := c.poll(ctx, links, r.node.Public); err != nil {
+		if err := c.Poll(ctx, links, r.node.Public, c.questions, c.take); err != nil {
 			return nil, err
 		}
 		holders, enough := c.holders()
@@ -97,30 +93,9 @@ func (c *census) shortfall(waited time.Duration) error {
 		waited, len(answered), len(holders))
 }
 
-// poll asks the members of the newest known epoch, and takes their messages for a while.
-func (c *census) poll(ctx context.Context, links *setup.Links, self transport.Peer) error {
-	peers := maps.Clone(c.Members)
-	delete(peers, self)
-	if err := links.SetMembers(peers); err != nil {
-		return err
-	}
-	for peer := range peers {
-		links.Tell(peer, c.questions(c.peers[peer])...)
-	}
-	ctx, cancel := context.WithTimeout(ctx, pollEvery)
-	defer cancel()
-	for {
-		select {
-		case received := <-links.Inbox:
-			c.take(received.From, received.Message)
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
 // questions asks a peer for what it has not shown yet.
-func (c *census) questions(a answers) []message.Message {
+func (c *census) questions(peer transport.Peer) []message.Message {
+	a := c.peers[peer]
 	list := []message.Message{&message.FetchEpoch{Epoch: c.Epochs.Epoch()}}
 	if c.unplaced.Seq > 0 && a.chain.IsZero() && a.holds.First <= c.unplaced.Seq {
 		list = append(list, fetchHeader(c.unplaced.Seq))
