@@ -113,9 +113,8 @@ type Config struct {
 	// Four times RetryMin is also how long the client lets its requests queue in the cluster (spec X2).
 	RetryMin, RetryMax clock.Duration
 
-	// Nonce is the nonce for the first session, and must be higher than any that this key has used before. Later
-	// sessions count up from it (spec X1). Zero means the wall clock in nanoseconds since 1970. The package
-	// documentation explains what happens if that clock goes back.
+	// Nonce is the nonce for the first session. Later sessions count up from it (spec X1). Zero means the wall clock in
+	// nanoseconds since 1970. If it is too low for this key, the client raises it, as the package documentation explains.
 	Nonce uint64
 
 	// Logger receives warnings, for example when too few replicas are connected. The default is slog.Default.

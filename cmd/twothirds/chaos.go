@@ -38,7 +38,7 @@ is wiped or Byzantine at a time. The replicas have a checkpoint interval of 8 bl
 minimum timeout of 200 ms, unless you pass --default-settings.
 
 For the verdict, each replica appends hashes to the file that TWOTHIRDS_RECORD names, so a wrapper script must
-pass that variable on. Do not set it in production, because the file is never truncated. 'log verify' and
+pass that variable on. The file is never truncated. 'log verify' and
 'state diff' run only if the replicas' arguments begin with node. On ssh hosts, 'state diff' also needs a
 database of at most 256 MiB.
 

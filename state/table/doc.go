@@ -11,8 +11,8 @@
 //
 // A key is a string, an integer, a bool, a time.Time, an array or slice of bytes, or a struct of such fields. Structs are
 // ordered by their fields, first to last. A function that computes a key must depend only on the record. A table uses the
-// state's key with its name, and those that continue with "/" or ".". An encoded key must fit into state.KeyMax, so limit
-// the length of the strings in it.
+// state's key with its name, and those that continue with "/" or ".". An operation fails if it writes an encoded key
+// that exceeds state.KeyMax.
 //
 // # Records
 //
@@ -27,7 +27,7 @@
 // no effect, and neither have methods such as IsZero and MarshalCBOR. Spec X21 describes how edition 0 differs.
 //
 // The stored bytes are part of the rules. To add a field in a new version, give it the tag option omitzero, and leave it
-// zero in earlier versions. Never rename or remove a field, change its type, or change what a key function returns.
+// zero in earlier versions. Do not change what a key function returns. The next section covers other changes of fields.
 //
 // # Errors
 //

@@ -33,8 +33,9 @@ type index[R any] struct {
 	siblings *[]*index[R]
 }
 
-// NewIndex declares an index. Its name has the form of a table's, and must be unique in the table. If the table may have
-// records already, use [Index.Since].
+// NewIndex declares an index. Its name has the form of a table's, and must be unique in the table. An index that is added
+// to a table with records needs [Index.Since]. In a cluster that was founded at level 4, a replica stops if it finds that
+// one of the table's first records lacks its entry.
 func NewIndex[K, P, R any](t *Table[P, R], name string, key func(R) K) *Index[K, R] {
 	mustName(name)
 	name = t.space.name + "." + name
