@@ -36,6 +36,9 @@ func (v accessedView) Lend(prefix string, rest []byte) []byte {
 	value, err := v.db().Lend(userPrefix + prefix + string(rest))
 	v.store.must(err)
 	v.countRead(len(prefix) + len(rest) + len(value))
+	if v.store.keysRead != nil {
+		v.noteRead(prefix + string(rest))
+	}
 	if v.observed() {
 		v.store.observer.LookedUp(prefix+string(rest), value != nil)
 	}
@@ -88,7 +91,7 @@ func (v accessedView) Notice(index access.Index) { v.store.indexes.notice(index)
 // FirstUse implements access.View.
 func (v accessedView) FirstUse(index access.Index) bool {
 	used := v.store.indexes.used
-	if used[index.Name()] || v.foundingEdition() == 0 {
+	if used == nil || used[index.Name()] || v.foundingEdition() == 0 {
 		return false
 	}
 	used[index.Name()] = true

@@ -20,7 +20,7 @@ type indexes struct {
 	known   []*knownIndex
 	untried bool // known has grown since the last trial
 
-	used map[string]bool // see FirstUse
+	used map[string]bool // see FirstUse; nil in the store of a trial
 
 	warnings []string // of the last trial
 }

@@ -3,18 +3,23 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/internal/store/statedb"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // Config.Migrate runs for every version, so rules that write their initial state unconditionally would undo the
-// operations since. A trial therefore compares a migration's writes with those of version 0 on an empty state (spec X17).
+// operations since, or create that state a second time. A trial looks for both (spec X17).
 //
-// A key may still have its initial value in the trial, and another when the version begins. But a migration that only
-// rewrites the records that it finds is harmless. The trial tells the two apart by running it again without those keys.
+// Comparing the migration's writes with the initial values is not enough, because it may stamp a record with the block,
+// add to a balance, or draw the next id. So the trial also runs the migration on an empty state. The entries that it
+// creates there just as version 0 does are those that it *initializes*, and it must not change them in the true state.
+// Nor may it write one without having read it, because an operation may change that entry before the version begins.
 
-// AllowReset says that this migration is meant to set keys back to the values that version 0 has written. A replica does
+// AllowReset says that this migration is meant to write what version 0 has written. A replica does
 // not offer such a version otherwise. Only Config.Migrate may call this method. It stores nothing and changes no result,
 // so it needs no new version.
 func (tx *Tx) AllowReset() {
@@ -22,81 +27,89 @@ func (tx *Tx) AllowReset() {
 	tx.mayReset = true
 }
 
-// checkReset returns an error if the migration to the block's version would write a part of the initial state again.
+// checkReset returns an error if the migration to the block's version would write a part of the initial state again. Rules
+// that no longer support version 0 cannot tell that state.
 func (x *execution) checkReset() error {
-	initial := x.initialState()
-	if len(initial) == 0 {
-		return nil
-	}
-	repeated := x.repeatedWrites(initial, nil)
-	if len(repeated) > 0 && firstChange(repeated) == nil {
-		repeated = x.repeatedWrites(initial, repeated)
-	}
-	if w := firstChange(repeated); w != nil {
-		return fmt.Errorf("the migration would set the key %.64q back to its initial value, because Migrate runs for every version; "+
-			"skip those writes if tx.Version() >= %d, and leave past versions unchanged; if the reset is meant, call tx.AllowReset",
-			w.Key[len(userPrefix):], x.block.Version)
-	}
-	return nil
-}
-
-// initialState returns the application's entries after version 0, or nil if there is no later migration to compare. Rules
-// that no longer support version 0 cannot tell it.
-func (x *execution) initialState() map[string][]byte {
 	cfg := &x.store.cfg
 	if cfg.Migrate == nil || cfg.OldestVersion > 0 || x.get(versionKey) == nil {
 		return nil
 	}
-	initial := make(map[string][]byte)
-	x.store.onEmptyState(x.block.InitialData, x.foundingLevel(), func(empty *execution) {
-		_ = empty.migrateTo(0) // a failure leaves no entries
-		for key, value := range empty.Range("", "") {
-			initial[userPrefix+key] = value
-		}
-	})
-	return initial
-}
-
-// repeatedWrites runs the migration without some keys, and undoes it. It returns the writes that leave an initial value.
-func (x *execution) repeatedWrites(initial map[string][]byte, without []statedb.Write) (repeated []statedb.Write) {
-	defer x.db().UndoTo(x.db().Mark())
-	x.remove(without, initial)
-	began := x.db().Mark()
-	x.mayReset = false
-	if _, err := x.advance(); err != nil || x.mayReset { // the trial itself reports a failure
+	initial := x.entriesFromNothing(x.foundingLevel(), 0)
+	if len(initial) == 0 {
 		return nil
 	}
-	for _, w := range x.db().Writes(began) {
-		if value, ok := initial[w.Key]; ok && w.New != nil && bytes.Equal(w.New, value) {
-			repeated = append(repeated, w)
-		}
+	initialized := x.initializedKeys(x.foundingLevel(), initial)
+	if x.edition() == 0 { // an adoption would change the records' encoding, except in a new cluster
+		initialInNew := x.entriesFromNothing(message.FoundingLevel, 0)
+		maps.Copy(initialized, x.initializedKeys(message.FoundingLevel, initialInNew))
 	}
-	return repeated
-}
-
-// remove deletes the keys of some writes. If they are records of a table, it also deletes their initial entries in its
-// indexes, which would refuse a new record. The value of such an entry is the primary key (docs/format.md).
-func (x *execution) remove(writes []statedb.Write, initial map[string][]byte) {
-	primaries := make(map[string]bool)
+	writes, read := x.tryWrites()
 	for _, w := range writes {
-		x.put(w.Key, nil)
-		if _, primary, ok := strings.Cut(w.Key, "/"); ok {
-			primaries[primary] = true
-		}
-	}
-	for key, value := range initial {
-		if primaries[string(value)] {
-			x.put(key, nil)
-		}
-	}
-}
-
-// firstChange returns the first of the writes that changes or adds its entry, or nil.
-func firstChange(writes []statedb.Write) *statedb.Write {
-	for i, w := range writes {
-		if w.Old == nil || !bytes.Equal(w.Old, w.New) {
-			return &writes[i]
+		changes := w.Old == nil || !bytes.Equal(w.Old, w.New)
+		value, isInitial := initial[w.Key]
+		setsBack := changes && isInitial && bytes.Equal(w.New, value)
+		if w.New != nil && (setsBack || initialized[w.Key] && (changes || !read[w.Key])) {
+			name, _ := storeprobe.Entry(w.Key[len(userPrefix):], nil)
+			return fmt.Errorf("the migration would write the initial state again, such as the key %.100s, because Migrate runs for every version; "+
+				"skip those writes if tx.Version() >= %d, and leave past versions unchanged; if the reset is meant, call tx.AllowReset", name, x.block.Version)
 		}
 	}
 	return nil
+}
+
+// entriesFromNothing returns the application's entries after the migration to a version has run on an empty state.
+func (x *execution) entriesFromNothing(level, version uint32) map[string][]byte {
+	entries := make(map[string][]byte)
+	x.store.onEmptyState(x.block.InitialData, level, func(empty *execution) {
+		empty.block.Version = version
+		_ = empty.migrateTo(version) // a failure leaves no entries
+		for key, value := range empty.Range("", "") {
+			entries[userPrefix+key] = value
+		}
+	})
+	return entries
+}
+
+// initializedKeys returns the keys of the initial entries that the migration to the block's version creates too.
+func (x *execution) initializedKeys(level uint32, initial map[string][]byte) map[string]bool {
+	keys := make(map[string]bool)
+	tables := make(map[string]bool) // whether some initial record of each is among the keys
+	again := x.entriesFromNothing(level, x.block.Version)
+	for key, value := range initial {
+		same := again[key] != nil && bytes.Equal(again[key], value)
+		keys[key] = same
+		if table, _, isRecord := strings.Cut(key, "/"); isRecord {
+			tables[table] = tables[table] || same
+		}
+	}
+	// A table's sequence is stored under its name. It is also equal if the two migrations add as many different records.
+	maps.DeleteFunc(keys, func(key string, same bool) bool {
+		hasRecord, isSequence := tables[key]
+		return !same || isSequence && !hasRecord
+	})
+	return keys
+}
+
+// tryWrites runs the migration and undoes it. It returns the writes, and the keys that the rules have read. A migration that
+// fails or has called AllowReset has no writes.
+func (x *execution) tryWrites() (writes []statedb.Write, read map[string]bool) {
+	began := x.db().Mark()
+	read = make(map[string]bool)
+	x.store.keysRead = read
+	defer func() {
+		x.store.keysRead = nil
+		x.db().UndoTo(began)
+	}()
+	x.mayReset = false
+	if _, err := x.advance(); err != nil || x.mayReset {
+		return nil, nil
+	}
+	return x.db().Writes(began), read
+}
+
+// noteRead records a key that the rules have read, if a trial asks for that.
+func (v *View) noteRead(key string) {
+	if v.store.keysRead != nil && v.upkeep == 0 {
+		v.store.keysRead[userPrefix+key] = true
+	}
 }

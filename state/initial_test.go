@@ -1,7 +1,9 @@
 package state_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,6 +61,58 @@ func TestTrialWithholdsAReset(t *testing.T) {
 			if c.withheld {
 				require.ErrorContains(t, why, "skip those writes if tx.Version() >= 1, and leave past versions unchanged", name)
 			}
+		}
+	}
+}
+
+type treasury struct {
+	ID      uint64
+	Name    string
+	Balance int
+	Opened  message.Seq
+}
+
+// These migrations run in both versions. Most of their writes differ from the initial values.
+func TestTrialWithholdsASecondInitialization(t *testing.T) {
+	treasuries := table.New("treasuries", func(r treasury) uint64 { return r.ID })
+	open := func(tx *state.Tx, name string) error {
+		return treasuries.Put(tx, treasury{ID: treasuries.Next(tx), Name: name, Balance: 1000})
+	}
+	for name, c := range map[string]struct {
+		migrate  func(*state.Tx) error
+		withheld bool
+	}{
+		"a stamp": {func(tx *state.Tx) error {
+			return treasuries.Put(tx, treasury{ID: 1, Balance: 1000, Opened: tx.Block()})
+		}, true},
+		"a deposit": {func(tx *state.Tx) error {
+			r, _ := treasuries.Get(tx, 1)
+			return treasuries.Put(tx, treasury{ID: 1, Balance: r.Balance + 1000})
+		}, true},
+		"the next id": {func(tx *state.Tx) error { return open(tx, "main") }, true},
+		"after an adoption": {func(tx *state.Tx) error {
+			tx.AdoptEdition(3 * int(tx.Version()))
+			return open(tx, "main")
+		}, true},
+
+		"another record": {func(tx *state.Tx) error { return open(tx, fmt.Sprint("of version ", tx.Version())) }, false},
+		"a default": {func(tx *state.Tx) error {
+			r, _ := treasuries.Get(tx, 2)
+			r.ID = 2
+			return treasuries.Put(tx, r)
+		}, false},
+	} {
+		rules := state.Config{NewestVersion: 1, Migrate: c.migrate, Apply: func(tx *state.Tx, _ pbft.Op) ([]byte, error) {
+			return nil, treasuries.Put(tx, treasury{ID: 1, Balance: 700})
+		}}
+		for _, level := range []uint32{0, message.FoundingLevel} {
+			s := openStore(t, rules, memoryDir(t))
+			store, _ := extension.As[extension.Store](s)
+			s.Execute(&pbft.Block{Seq: 1, Level: level, Ops: []pbft.Op{{}}})
+
+			_, why := store.TryVersions("", level)
+
+			require.Equal(t, c.withheld, strings.Contains(fmt.Sprint(why), "the initial state again"), "%s at level %d: %v", name, level, why)
 		}
 	}
 }

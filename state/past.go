@@ -48,6 +48,7 @@ func (s *Store) onEmptyState(initialData string, level uint32, f func(*execution
 	empty, err := s.cfg.Open(statedb.InMemory)
 	s.must(err)
 	defer empty.Close()
+	empty.indexes.used = nil // what the migrations do here says nothing about the true state
 	empty.view(func(v *View) {
 		defer empty.db.UndoTo(0)
 		f(&execution{View: *v, block: &pbft.Block{Seq: 1, Level: level, InitialData: initialData}})

@@ -62,6 +62,7 @@ func (v *View) get(key string) []byte {
 func (v *View) Get(key string) []byte {
 	value := v.get(userPrefix + key)
 	v.countRead(len(key) + len(value))
+	v.noteRead(key)
 	if v.observed() {
 		v.store.observer.LookedUp(strings.Clone(key), value != nil) // a copy, so that the key does not escape to the heap
 	}

@@ -98,7 +98,7 @@ func (c *testnetConfig) printClients(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "The replicas admit only the gateway and the operator. Add other clients to client_keys in each node.toml.\n"+
-		"The operator's key may also download backups. Pass it to commands, as in:\n  twothirds status --genesis %s%s\n",
+		"The operator's key may also download backups, with 'backup save --key'. Other commands take it as in:\n  twothirds status --genesis %s%s\n",
 		quote.Shell(filepath.Join(c.out, "genesis.toml")), c.clientKeyFlag())
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/examples/lockservice/lock"
+	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/fence"
 )
 
@@ -43,7 +44,14 @@ func serve(file, genesis string, guarded bool) error {
 		return err
 	}
 	fmt.Printf("http://%s\n", port.Addr())
-	server := &http.Server{Handler: s, ReadTimeout: 10 * time.Second}
+	guarded := func(w http.ResponseWriter, r *http.Request) {
+		if err := admin.CheckCaller(port.Addr(), r, nil); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		s.ServeHTTP(w, r)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(guarded), ReadTimeout: 10 * time.Second}
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		_ = server.Close()
