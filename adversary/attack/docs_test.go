@@ -25,7 +25,7 @@ These bounds are not the worst case, which the [threat model](../threat-model.md
 
 To show that the scenarios can do harm, ` + "`make seeded`" + ` also runs many attacks against an engine with a
 [seeded bug](score.md), where they must succeed. ` + "`make known`" + ` runs all scenarios in the [simulator](simulator.md)
-against the unmodified engine. They have the feature level of a new cluster, except for the attack on the rise of a level.
+against the unmodified engine. They have feature level 3, except for the attack on the rise of a level.
 
 ` + "```sh" + `
 twothirds list attacks
