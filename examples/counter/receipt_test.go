@@ -75,7 +75,7 @@ func TestCheckIsSmall(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"internal/base/durable", "crypto", "internal/base/longhash", "pbft/quorum", "pbft/message", "internal/base/founding",
-		"internal/base/configfile", "internal/base/genesis", "internal/base/readproof", "cert", "examples/counter/check",
+		"internal/base/durable", "internal/base/quote", "internal/base/secretfile", "crypto", "internal/base/longhash", "pbft/quorum", "pbft/message",
+		"internal/base/founding", "internal/base/configfile", "internal/base/genesis", "internal/base/readproof", "cert", "examples/counter/check",
 	}, ours)
 }

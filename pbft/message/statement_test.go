@@ -101,7 +101,7 @@ func TestLevelIsPartOfTheCluster(t *testing.T) {
 	g := Genesis{Interval: 1, Members: []Member{{Power: 1}}}
 	before, _, err := g.Cluster()
 	require.NoError(t, err)
-	g.Level = NewestLevel()
+	g.Level = FoundingLevel
 	after, _, err := g.Cluster()
 	require.NoError(t, err)
 	require.NotEqual(t, before, after)

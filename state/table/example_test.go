@@ -49,10 +49,10 @@ func TestAddingAField(t *testing.T) {
 	oldNotes, notes := table.New("notes", func(n oldNote) string { return n.Name }), table.New("notes", func(n note) string { return n.Name })
 	old := state.Config{Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) { return nil, oldNotes.Put(tx, oldNote{string(op.Data)}) }}
 	next := state.Config{NewestVersion: 1, Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
-		n, _ := notes.Get(tx, string(op.Data))
-		n.Name = string(op.Data)
-		if tx.Version() >= 1 {
-			n.Edits++
+		n := note{Name: string(op.Data)}
+		if tx.Version() >= 1 { // reads count, so version 0 must not make this one
+			stored, _ := notes.Get(tx, n.Name)
+			n.Edits = stored.Edits + 1
 		}
 		return nil, notes.Put(tx, n)
 	}}
