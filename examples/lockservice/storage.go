@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/cert"
 	"github.com/twothirds-bft/twothirds/examples/lockservice/lock"
-	"github.com/twothirds-bft/twothirds/admin"
 	"github.com/twothirds-bft/twothirds/fence"
 )
 
