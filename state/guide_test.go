@@ -15,9 +15,12 @@ import (
 
 	"github.com/twothirds-bft/twothirds"
 	"github.com/twothirds-bft/twothirds/client"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/dev/guidetest"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
 )
 
@@ -37,7 +40,12 @@ func TestMain(m *testing.M) {
 		}
 		twothirds.Main(state.Opener(rules))
 	case "write-testnet":
-		if err := (twothirds.Testnet{Addresses: os.Args[1:5], Admin: os.Args[5:]}).Write("net"); err != nil {
+		cluster := setup.Testnet{Dir: "net", Interval: 128, Level: message.BudgetLevel} // only in edition 0 does a panic stop a replica
+		for i := range 4 {
+			cluster.Listen = append(cluster.Listen, configfile.Address(os.Args[1+i]))
+			cluster.Admin = append(cluster.Admin, configfile.Address(os.Args[5+i]))
+		}
+		if err := cluster.Write(); err != nil {
 			panic(err)
 		}
 	default:

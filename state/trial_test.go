@@ -130,7 +130,7 @@ func TestCommandsWarnOfEdition0(t *testing.T) {
 func TestAdversaryWarnsOfEdition0(t *testing.T) {
 	longtest.Only(t)
 	if os.Getenv("TWOTHIRDS_INNER") != "" {
-		adversary.Check(t, adversary.ForDir(migrations{nil}.rules().Open), adversary.Worlds(1))
+		adversary.Check(t, adversary.ForDir(migrations{nil}.rules().Open), adversary.Worlds(1), adversary.Level3())
 		return
 	}
 	inner := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
