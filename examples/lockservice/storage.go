@@ -44,14 +44,14 @@ func serve(file, genesis string, guarded bool) error {
 		return err
 	}
 	fmt.Printf("http://%s\n", port.Addr())
-	guarded := func(w http.ResponseWriter, r *http.Request) {
+	serve := func(w http.ResponseWriter, r *http.Request) {
 		if err := admin.CheckCaller(port.Addr(), r, nil); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
 		s.ServeHTTP(w, r)
 	}
-	server := &http.Server{Handler: http.HandlerFunc(guarded), ReadTimeout: 10 * time.Second}
+	server := &http.Server{Handler: http.HandlerFunc(serve), ReadTimeout: 10 * time.Second}
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		_ = server.Close()
