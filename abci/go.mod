@@ -3,11 +3,11 @@ module github.com/twothirds-bft/twothirds/abci
 go 1.27.0
 
 require (
-	github.com/BurntSushi/toml v1.6.0
 	github.com/cometbft/cometbft v0.40.1 // v1.0.1 is 22 months older, and its line is abandoned
 	github.com/cometbft/cometbft-db v0.14.1 // as CometBFT selects it
 	github.com/dustin/go-humanize v1.1.0
 	github.com/gorilla/websocket v1.5.3
+	github.com/pelletier/go-toml/v2 v2.4.3
 	github.com/prometheus/client_golang v1.25.0
 	github.com/spf13/cobra v1.10.2
 	github.com/stretchr/testify v1.12.1
@@ -16,6 +16,7 @@ require (
 )
 
 require (
+	github.com/BurntSushi/toml v1.6.0 // indirect
 	github.com/DataDog/zstd v1.5.7 // indirect
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // indirect
 	github.com/anishathalye/porcupine v1.3.1 // indirect

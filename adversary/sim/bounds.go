@@ -77,6 +77,6 @@ var bounds = configfile.Rules{
 	"clocks.wall.at": instant, "clocks.wall.over": instant,
 
 	// Saved scenarios may have these keys, which made replicas run an older release or hold a level back.
-	"older_reads": configfile.Ignore, "crashes.upgrade": configfile.Ignore, "levels.older": configfile.Ignore,
-	"levels.newest": configfile.Ignore, "levels.alone": configfile.Ignore,
+	"older_reads": configfile.Ignore[bool](), "crashes.upgrade": configfile.Ignore[bool](), "levels.older": configfile.Ignore[[]int](),
+	"levels.newest": configfile.Ignore[int](), "levels.alone": configfile.Ignore[bool](),
 }

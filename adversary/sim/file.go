@@ -6,20 +6,16 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/BurntSushi/toml"
-
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // TOML encodes the scenario as a scenario file. It omits fields that have their zero value.
 func (s Scenario) TOML() []byte {
-	var b bytes.Buffer
-	e := toml.NewEncoder(&b)
-	e.Indent = ""
-	if err := e.Encode(s); err != nil {
+	text, err := configfile.Marshal(s, "")
+	if err != nil {
 		panic(err) // a Scenario is plain data, so this cannot happen
 	}
-	return b.Bytes()
+	return text
 }
 
 // TraceHash is the label of the trace hash in the header comment of a scenario file. It marks a file that a program

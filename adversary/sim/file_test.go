@@ -16,7 +16,7 @@ func TestReadScenarioRefuses(t *testing.T) {
 	for text, why := range map[string]string{
 		"":                                      "s.toml: is empty",
 		"# nothing\n":                           "s.toml: is empty",
-		"decision = 40\n":                       "s.toml, line 1: unknown key decision; did you mean decisions?",
+		"decision = 40\n":                       "s.toml, line 1: unknown key \"decision\"",
 		"seed = 1\n[links]\nloss_percent = 5\n": "line 3: links.loss_percent: has no effect: network faults end at heal, which is not set; set it",
 		"[[cuts]]\nside = [3]\nfrom = \"1s\"\nto = \"3s\"\n":                "line 1: cuts: has no effect: network faults end at heal, which is not set; set it, for example heal = \"3s\"",
 		"heal = \"1s\"\n[[cuts]]\nside = [3]\nfrom = \"2s\"\nto = \"3s\"\n": "line 2: cuts: has no effect: it begins at 2s, but network faults end at heal = 1s",

@@ -122,7 +122,7 @@ func (s *source) schema(t reflect.Type, path string) map[string]any {
 	}
 	for at, rule := range sim.Bounds {
 		name := at[strings.LastIndex(at, ".")+1:]
-		if rule.Ignored && at == strings.TrimPrefix(path+"."+name, ".") {
+		if rule.Ignored != nil && at == strings.TrimPrefix(path+"."+name, ".") {
 			props[name] = map[string]any{"deprecated": true, "description": "has no effect; saved scenarios may have it"}
 		}
 	}

@@ -38,7 +38,7 @@ func TestValidateRefuses(t *testing.T) {
 		"a pause lasts":             {Pauses: []sim.Pause{{From: 0, To: 30 * clock.Second}}},
 		"fault \"dust\"":            {Disks: disk(1, "dust")},
 		"a clock has a skew of":     {Clocks: []sim.Clock{{Skew: 400_000, Drift: 200_000}}},
-		"clocks.late = 2s":          {Clocks: []sim.Clock{{Late: 2 * clock.Second}}},
+		"clocks: late = 2s":         {Clocks: []sim.Clock{{Late: 2 * clock.Second}}},
 		"kind of flood \"x\"":       {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: "x"}}},
 		"need a kind of flood":      {Floods: []sim.Flood{{Keys: 1, Every: ms, Replica: 1}}},
 		"forwards a flood":          {Floods: []sim.Flood{{Keys: 1, Every: ms, Kind: sim.FloodEarly, Forwarded: true}}},

@@ -57,7 +57,7 @@ func Read(paths ...string) ([]*benchmarks.Result, error) {
 }
 
 func readFile(name string) (*benchmarks.Result, error) {
-	b, err := configfile.Open(name)
+	b, err := configfile.Open(name, configfile.Large)
 	if err != nil {
 		return nil, err
 	}

@@ -208,7 +208,7 @@ func liesIn(path, dir string) bool {
 
 // readTokens returns a check that a request has one of the tokens in a file.
 func readTokens(file string) (func(*http.Request) bool, error) {
-	text, err := configfile.Open(file)
+	text, err := configfile.Open(file, configfile.Large)
 	if err != nil {
 		return nil, err
 	}

@@ -201,7 +201,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 		{"three replicas", nil, []string{"testnet", "--replicas", "3", "--out", filepath.Join(dir, "x")}, []string{"cannot tolerate a fault", "at least 4"}},
 		{"folder exists", nil, []string{"testnet", "--out", net}, []string{"exists", "another directory"}},
 		{"no config", nil, []string{"node", "--config", filepath.Join(dir, "none.toml")}, []string{"does not exist", "testnet"}},
-		{"unknown key", nil, []string{"node", "--config", edit("replica0/node.toml", "self =", "colour = \"red\"\nself =")}, []string{"unknown key colour"}},
+		{"unknown key", nil, []string{"node", "--config", edit("replica0/node.toml", "self =", "colour = \"red\"\nself =")}, []string{`unknown key "colour"`}},
 		{"lost log", func() { require.NoError(t, os.RemoveAll(filepath.Join(net, "replica0", "log"))) }, []string{"node", "--config", node}, []string{"--bootstrap", "If the log is lost", "--learn"}},
 		{"learn with its log", nil, []string{"node", "--learn", "--config", filepath.Join(net, "replica1", "node.toml")}, []string{"without --learn"}},
 		{"admin address without a host", nil, []string{"node", "--bootstrap", "--config", edit("replica3/node.toml", "admin = \"127.0.0.1", "admin = \"")}, []string{"missing host", "0.0.0.0:"}},

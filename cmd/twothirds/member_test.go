@@ -56,7 +56,7 @@ func TestMemberSignsOffline(t *testing.T) {
 	for args, want := range map[string]string{
 		"sign plan.toml --key gateway/key.pem":                "has no key of a voter",
 		"sign plan.toml --genesis " + other + "/genesis.toml": "the plan is for cluster",
-		"sign genesis.toml":                                   "step is missing",
+		"sign genesis.toml":                                   `unknown key "interval"`,
 		"add gateway/key.pem":                                 "expected KEY ADDRESS",
 		"add nokey 127.0.0.1:1":                               "neither an existing file nor a public key",
 		"move 1 :7600":                                        "expected the HOST:PORT",

@@ -31,7 +31,7 @@ func scenario(arg string, o sim.Options) (sim.Scenario, error) {
 	if seed, err := strconv.ParseUint(arg, 10, 63); err == nil {
 		return sim.Generate(sim.Seed(seed), o), nil
 	}
-	b, err := configfile.Open(arg)
+	b, err := configfile.Open(arg, configfile.Small)
 	if errors.Is(err, fs.ErrNotExist) {
 		if selectsRun(arg) {
 			o.Only = append(slices.Clip(o.Only), arg)

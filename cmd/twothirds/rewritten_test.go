@@ -26,7 +26,7 @@ func TestTallyWrittenAgain(t *testing.T) {
 	dir := t.TempDir()
 	_, errs, code := program(t, "simulate", "--seeds", "1..3", "--out", dir)
 	require.Zero(t, code, errs)
-	text, err := configfile.Open(filepath.Join(dir, "hunt.json"))
+	text, err := configfile.Open(filepath.Join(dir, "hunt.json"), configfile.Large)
 	require.NoError(t, err)
 	file := filepath.Join(dir, "again.json")
 	configtest.JSON(t, string(text), func(text []byte) (any, error) {

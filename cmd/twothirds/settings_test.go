@@ -38,7 +38,7 @@ func TestCheckPrintsEveryKey(t *testing.T) {
 		for _, f := range reflect.VisibleFields(file) {
 			key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
 			if !f.Anonymous {
-				require.Regexp(t, `(?m)(^|[{,] )`+key+` = \S|^# `+key+` is not set$`, printed, "%v.%s", file, f.Name)
+				require.Regexp(t, `(?m)(^|{|, )`+key+` = \S|^# `+key+` is not set$`, printed, "%v.%s", file, f.Name)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // readTally reads a result that simulate wrote with --out.
 func readTally(file string) (t sim.Tally, err error) {
-	b, err := configfile.Open(file)
+	b, err := configfile.Open(file, configfile.Large)
 	if err != nil {
 		return t, cli.Usage(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/BurntSushi/toml"
 	dbm "github.com/cometbft/cometbft-db"
 	"github.com/cometbft/cometbft/abci/example/kvstore"
 	"github.com/spf13/cobra"
@@ -22,6 +21,7 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -147,14 +147,11 @@ func (n *nodeFlags) readFiles() (*twothirds.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var says struct {
-		Format string `toml:"log_format"`
-		Level  string `toml:"log_level"`
+	var says setup.NodeFile
+	if _, err := setup.ReadSettings(n.file, &says); err != nil {
+		return nil, err
 	}
-	if _, err := toml.DecodeFile(n.file, &says); err != nil {
-		return nil, fmt.Errorf("%s: %w", n.file, err)
-	}
-	n.logging.Merge(&says.Format, &says.Level)
+	n.logging.Merge(&says.LogFormat, &says.LogLevel)
 	if files.Key == nil {
 		return nil, fmt.Errorf("%s names no key file; set key, or pass a signer to abci.Run in a program of your own", n.file)
 	}

@@ -10,13 +10,14 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/BurntSushi/toml"
 	cmtcrypto "github.com/cometbft/cometbft/crypto"
 	"github.com/cometbft/cometbft/crypto/ed25519"
 	cmtjson "github.com/cometbft/cometbft/libs/json"
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // ReadGenesis reads a genesis.json. It refuses a chain that cannot run on the adapter, as far as that file and the
@@ -45,7 +46,11 @@ func ReadGenesis(file string) (*chain.Genesis, error) {
 // checkMempool refuses an application that expects InsertTx and ReapTxs. ABCI has no call that would tell.
 func checkMempool(file string) error {
 	var config struct{ Mempool struct{ Type string } }
-	switch _, err := toml.DecodeFile(file, &config); {
+	text, err := configfile.Open(file, configfile.Small)
+	if err == nil {
+		err = toml.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &config)
+	}
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return fmt.Errorf("read the type of the mempool from %s: %w; correct that file, or move genesis.json to another directory", file, err)

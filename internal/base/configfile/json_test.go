@@ -24,10 +24,12 @@ func TestReadJSON(t *testing.T) {
 		require.Equal(t, result{"a", 5}, r, name)
 	}
 	for text, want := range map[string]string{
-		"": "is empty", " \n": "is empty", "[]": "expected a JSON object", "null": "expected a JSON object", "7": "expected a JSON object", `"x"`: "expected a JSON object",
-		good + good: "line 6: unexpected data", good + "]": "line 6: unexpected data", good[:30]: "unexpected end of file",
-		"{\n\"done\": 5}": `the JSON field "name" is missing or null`, `{"name": null}`: `the JSON field "name" is missing or null`, "name,done\na,5\n": "line 1: invalid character", "{\n\"name\": \"a\",\n}": "line 3: invalid character",
-		"{\"name\": \"a\",\n\"done\": \"5\"}": "line 2: done cannot be a string", "{\"name\": \"\xff\"}": "line 1: invalid UTF-8",
+		"": "unexpected EOF", "[]": "has the wrong type", "null": `"name" is missing`, "7": "has the wrong type",
+		good + good: "line 6: invalid JSON", good + "]": "line 6: invalid JSON", good[:30]: "unexpected EOF",
+		"{\n\"done\": 5}": `the JSON field "name" is missing or null`, `{"name": null}`: `the JSON field "name" is missing or null`,
+		"name,done\na,5\n": "line 1: invalid JSON", "{\"name\": \"\xff\"}": "not UTF-8",
+		"{\"name\": \"a\",\n\"done\": \"5\"}": `line 2: the JSON value at "/done" has the wrong type`,
+		"{\"name\": \"a\",\n\"Name\": \"b\"}": `line 2: invalid JSON at "/Name": duplicate`,
 	} {
 		require.ErrorContains(t, configfile.ReadJSON([]byte(text), new(result), "name"), want, "%q", text)
 	}

@@ -20,12 +20,11 @@ var units = []struct {
 	{"TiB", 1 << 40}, {"TB", 1e12}, {"GiB", 1 << 30}, {"GB", 1e9}, {"MiB", 1 << 20}, {"MB", 1e6}, {"KiB", 1 << 10}, {"kB", 1e3}, {"B", 1},
 }
 
-// size parses a number of bytes. Every value except zero needs a unit.
-func size(v any) (Size, string) {
-	const want = `expected a number and a unit in quotes, such as "1GiB" or "500MB"`
-	text, ok := v.(string)
-	if text = strings.ReplaceAll(text, " ", ""); ok && text == "" || text == "0" || v == int64(0) {
-		return 0, ""
+// UnmarshalText implements encoding.TextUnmarshaler. Every value except zero needs a unit.
+func (s *Size) UnmarshalText(b []byte) error {
+	text := strings.Join(strings.Fields(string(b)), "")
+	if text == "" || text == "0" {
+		text = "0B"
 	}
 	number := strings.TrimRight(text, "BKMGTIbkmgti")
 	n, err := strconv.ParseFloat(number, 64)
@@ -35,27 +34,18 @@ func size(v any) (Size, string) {
 		}
 		n *= u.bytes
 		if n < 0 || n >= math.MaxInt64 {
-			return 0, "must be between 0 and 8000000TB"
+			return errors.New("must be between 0 and 8000000TB")
 		}
-		return Size(n), ""
+		*s = Size(n)
+		return nil
 	}
-	return 0, want
+	return errors.New("expected " + wantSize)
 }
 
 // isUnit reports whether suffix is the name of a unit, in any case, or that name without the B. The short form is case
 // sensitive as in Kubernetes, where "500m" means half a byte.
 func isUnit(suffix, name string) bool {
 	return strings.EqualFold(suffix, name) || suffix != "" && suffix+"B" == name
-}
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (s *Size) UnmarshalText(text []byte) error {
-	n, what := size(string(text))
-	if what != "" {
-		return errors.New(what)
-	}
-	*s = n
-	return nil
 }
 
 // MarshalText implements encoding.TextMarshaler.

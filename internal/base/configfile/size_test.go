@@ -30,6 +30,6 @@ func TestSizes(t *testing.T) {
 		require.Equal(t, want, disk.Room, "as it is written: %s", text)
 	}
 	for _, value := range []string{`1073741824`, `"500m"`, `"1i"`, `"Gi"`, `"1073741824"`, `"-1GiB"`, `"1,5GB"`, `"GiB"`, `"1e30TB"`, `"NaNGi"`, `true`} {
-		require.ErrorContains(t, read(value), "disk.toml, line 1: room = ", value)
+		require.ErrorContains(t, read(value), "disk.toml, line 1: room", value)
 	}
 }

@@ -1,23 +1,28 @@
-// Package configfile parses TOML and JSON input files, and the addresses, paths, sizes and durations in them.
+// Package configfile reads and writes TOML files, reads JSON files, and parses the addresses, paths and sizes in them.
 //
-// It accepts unambiguous variations: byte-order marks, UTF-16, any line ending, and TOML keys in another case. It
-// rejects everything else with an Error that gives the file, line and key, and says what to write instead.
+// It accepts a byte-order mark, UTF-16 with such a mark, CRLF, and keys in another case. An Error gives the file, the
+// line and the key of a mistake.
 package configfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// sizeMax limits how much is read if a path names the wrong file. The result of a one-hour benchmark takes 5 MB.
-const sizeMax = 64 << 20
+// The limits on the size of a file. Open refuses a larger one.
+const (
+	Small = 4 << 20  // a genesis with the most members and the largest initial data takes 1.5 MB in UTF-16
+	Large = 64 << 20 // for files that grow with time or with the clients; the result of a one-hour benchmark takes 5 MB
+)
 
 // Error describes a mistake in an input file.
 type Error struct {
@@ -31,32 +36,34 @@ type Error struct {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// Error implements error.
+// Error implements error. It cuts the middle out of a message that repeats a very long value.
 func (e *Error) Error() string {
 	at := e.File
 	if e.Line > 0 {
 		at = strings.TrimPrefix(fmt.Sprintf("%s, line %d", at, e.Line), ", ")
 	}
-	if at == "" {
-		return e.What
+	what := e.What
+	if len(what) > 1500 {
+		what = strings.ToValidUTF8(what[:200]+" ... "+what[len(what)-200:], "")
 	}
-	return at + ": " + e.What
+	return strings.TrimPrefix(at+": "+what, ": ")
 }
 
-// Open reads a file of at most 64 MiB.
-func Open(name string) ([]byte, error) {
-	info, err := os.Stat(name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+// Open reads a file of at most limit bytes.
+func Open(name string, limit int64) ([]byte, error) {
+	f, err := os.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s does not exist: %w", name, fs.ErrNotExist)
-	case err != nil:
-		return nil, err
-	case info.IsDir():
-		return nil, &Error{File: name, What: "expected a file, but this is a directory"}
-	case info.Size() > sizeMax:
-		return nil, &Error{File: name, What: fmt.Sprintf("the file is too large: %d bytes, the limit is %d", info.Size(), sizeMax)}
 	}
-	return os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if int64(len(b)) > limit {
+		return nil, &Error{File: name, What: fmt.Sprintf("the file is larger than the limit of %d MiB; check that it is the right one", limit>>20)}
+	}
+	return b, err
 }
 
 // CheckRegular returns an error if a file exists and is not regular. Call it before Open unless the user has named the
@@ -68,46 +75,22 @@ func CheckRegular(name string) error {
 	return nil
 }
 
-// Text converts the content of a file to UTF-8 with "\n" line endings and no byte-order mark. It accepts UTF-16, which
-// Windows shells write, and rejects other encodings.
-func Text(b []byte) (string, error) {
+// Text converts the content of the named file to UTF-8 without a byte-order mark. It replaces CRLF by LF, so that a
+// string of several lines, which may be part of a cluster id, is the same on all systems.
+func Text(name string, b []byte) (string, error) {
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	text := strings.TrimLeft(string(decoded), "\ufeff") // concatenated files can have several
+	what := ""
 	switch {
-	case bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")):
-		return "", &Error{What: "the file is encoded in UTF-32; save it as UTF-8"}
-	case bytes.HasPrefix(b, []byte("\xff\xfe")), len(b) > 1 && b[0] != 0 && b[1] == 0:
-		b = fromUTF16(b, binary.LittleEndian)
-	case bytes.HasPrefix(b, []byte("\xfe\xff")), len(b) > 1 && b[0] == 0 && b[1] != 0:
-		b = fromUTF16(b, binary.BigEndian)
+	case bytes.Contains(decoded, []byte{0}):
+		what = "found a zero byte, so the file is incomplete or not UTF-8; if it is UTF-16 without a byte-order mark, " +
+			"convert it with: iconv -f UTF-16LE -t UTF-8 <OLD >NEW (or with UTF-16BE, if its first byte is zero)"
+	case err != nil || !utf8.ValidString(text) || !utf8.Valid(b) && len(b)%2 > 0: // the last is half a character of UTF-16
+		what = "the file is truncated or not UTF-8; save it as UTF-8"
+	case strings.Count(text, "\r") > 2*strings.Count(text, "\n"): // some tools write CR CR LF
+		what = `its lines end in a carriage return alone; save the file as UTF-8, and convert it with: tr '\r' '\n' <OLD >NEW`
+	default:
+		return strings.ReplaceAll(text, "\r\n", "\n"), nil
 	}
-	if b == nil {
-		return "", &Error{What: "the file ends in the middle of a UTF-16 character; it may be truncated"}
-	}
-	text := strings.TrimLeft(string(b), "\ufeff") // concatenated files can have several
-	text = strings.ReplaceAll(text, "\r\n", "\n")
-	if !strings.Contains(text, "\n") {
-		text = strings.ReplaceAll(text, "\r", "\n")
-	}
-	line := 0
-	for l := range strings.Lines(text) {
-		line++
-		switch i := strings.IndexByte(l, 0); {
-		case !utf8.ValidString(l):
-			return "", &Error{Line: line, What: "invalid UTF-8; save the file as UTF-8"}
-		case i >= 0:
-			return "", &Error{Line: line, What: "found a zero byte; the file is not text, or was not written completely"}
-		}
-	}
-	return text, nil
-}
-
-// fromUTF16 converts UTF-16 to UTF-8. It returns nil if the length of b is odd.
-func fromUTF16(b []byte, order binary.ByteOrder) []byte {
-	if len(b)%2 > 0 {
-		return nil
-	}
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
-	}
-	return []byte(string(utf16.Decode(units)))
+	return "", &Error{File: name, What: what}
 }

@@ -1,67 +1,102 @@
 package configfile
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
+	"github.com/pelletier/go-toml/v2"
 )
 
-// TOML records the line of each key in a decoded file, and collects the errors found in it.
+// errorsMax is the number of mistakes that are reported for one file.
+const errorsMax = 10
+
+// TOML knows which keys a decoded file has, and collects the errors found in it.
 type TOML struct {
 	name  string
-	lines map[string]int
-	wrong []*Error
+	text  string
+	rules Rules
+	keys  map[string]int // the offset of each key by its path, such as member[2].address
+	wrong []error
 }
 
 // ReadTOML decodes b into a struct with toml tags. Fields may be strings, booleans, integers, structs and slices, or of
 // type Address, Path, Size or time.Duration. The error joins one *Error for each mistake.
 func ReadTOML(name string, b []byte, rules Rules, into any) (*TOML, error) {
-	text, err := Text(b)
-	if e, ok := errors.AsType[*Error](err); ok {
-		e.File = name
-		return nil, e
+	text, err := Text(name, b)
+	if err != nil {
+		return nil, err
 	}
-	var content map[string]any
-	if _, err := toml.Decode(text, &content); err != nil {
-		return nil, syntax(name, text, err)
+	t := &TOML{name: name, text: text, rules: rules, keys: map[string]int{}}
+	admitted, err := t.admit(reflect.TypeOf(into).Elem())
+	if err != nil {
+		return nil, err
 	}
-	t := &TOML{name: name, lines: lines(text)}
-	v := reflect.ValueOf(into).Elem()
-	d := decoder{TOML: t, rules: rules, top: fieldsOf(v.Type())}
-	d.table(v, content, "", "")
-	if len(content) == 0 && len(t.wrong) > 0 {
-		t.wrong = []*Error{{File: name, What: "the file is empty"}}
+	if len(t.wrong) > 0 {
+		return t, t.Err()
+	}
+	err = toml.Unmarshal(admitted, into)
+	if e, ok := errors.AsType[*toml.DecodeError](err); ok {
+		line, _ := e.Position()
+		what := strings.TrimPrefix(e.Error(), "toml: ")
+		return nil, &Error{File: name, Line: line, What: strings.TrimPrefix(strings.Join(e.Key(), ".")+": "+what, ": ")}
+	}
+	if err != nil {
+		return nil, &Error{File: name, What: err.Error()}
+	}
+	t.check(reflect.ValueOf(into), "", "")
+	if len(t.keys) == 0 && len(t.wrong) > 0 {
+		return t, &Error{File: name, What: "the file is empty"}
 	}
 	return t, t.Err()
 }
 
 // Err joins all recorded errors. It returns nil if there are none.
-func (t *TOML) Err() error { return errors.Join(t.Errors()...) }
+func (t *TOML) Err() error { return errors.Join(t.wrong...) }
 
-// Errors returns the recorded errors in line order. Each is an *Error.
-func (t *TOML) Errors() []error {
-	slices.SortStableFunc(t.wrong, func(a, b *Error) int { return cmp.Compare(a.Line, b.Line) })
-	list := make([]error, len(t.wrong))
-	for i, e := range t.wrong {
-		list[i] = e
-	}
-	return list
-}
+// Errors returns the recorded errors. Each is an *Error.
+func (t *TOML) Errors() []error { return t.wrong }
 
 // Has reports whether the file has the key at a path, such as member[2].address.
-func (t *TOML) Has(path string) bool { return t.lines[path] > 0 }
+func (t *TOML) Has(path string) bool {
+	_, ok := t.keys[path]
+	return ok
+}
 
 // Wrong records an error for the key at a path, such as member[2].address. If the key is absent, the error has the line
 // of its table.
 func (t *TOML) Wrong(path, format string, args ...any) {
-	line := t.lines[path]
-	for at := path; line == 0 && at != ""; line = t.lines[at] {
-		at = at[:max(strings.LastIndexAny(at, ".["), 0)]
+	for path != "" && !t.Has(path) {
+		path = path[:max(strings.LastIndexAny(path, ".["), 0)]
 	}
-	t.wrong = append(t.wrong, &Error{File: t.name, Line: line, What: fmt.Sprintf(format, args...)})
+	offset := -1
+	if path != "" {
+		offset = t.keys[path]
+	}
+	t.wrongAt(offset, format, args...)
 }
+
+// wrongAt records an error at an offset of the text. A negative offset stands for the whole file.
+func (t *TOML) wrongAt(offset int, format string, args ...any) {
+	if len(t.wrong) < errorsMax {
+		t.wrong = append(t.wrong, &Error{File: t.name, Line: lineAt(t.text, offset), What: fmt.Sprintf(format, args...)})
+	} else if len(t.wrong) == errorsMax {
+		t.wrong = append(t.wrong, &Error{File: t.name, What: "further mistakes are not shown"})
+	}
+}
+
+func lineAt(text string, offset int) int {
+	if offset < 0 {
+		return 0
+	}
+	return 1 + strings.Count(text[:offset], "\n")
+}
+
+// KeyOf returns the name of a field in a file.
+func KeyOf(f reflect.StructField) string {
+	key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
+	return key
+}
+
+func join(path, key string) string { return strings.TrimPrefix(path+"."+key, ".") }

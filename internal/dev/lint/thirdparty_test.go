@@ -16,7 +16,6 @@ var testLibraries = []string{"github.com/stretchr/testify", "pgregory.net/rapid"
 
 // thirdParties lists the directories that may import each path, and those in which only tests may.
 var thirdParties = map[string]struct{ users, tests []string }{
-	"github.com/BurntSushi/toml":               {users: []string{"internal/base/configfile", "internal/server/refound", "internal/server/setup", "adversary"}, tests: []string{"clock"}},
 	"github.com/HdrHistogram/hdrhistogram-go":  {users: []string{"benchmarks"}},
 	"github.com/anishathalye/porcupine":        {users: []string{"adversary"}},
 	"github.com/cockroachdb/pebble/v2":         {users: []string{"internal/store/statedb"}, tests: []string{"state", "internal/dev/replicasim"}},
@@ -25,6 +24,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"github.com/google/orderedcode":            {users: []string{"state/table"}},
 	"github.com/klauspost/reedsolomon":         {users: []string{"internal/protocol/dispersal"}},
 	"github.com/oasisprotocol/curve25519-voi":  {users: []string{"crypto"}, tests: []string{"internal/base/signing"}},
+	"github.com/pelletier/go-toml/v2":          {users: []string{"internal/base/configfile", "internal/server/refound"}, tests: []string{"clock", "internal/server/setup"}},
 	"github.com/petermattis/goid":              {users: []string{"pbft/internal/goroutine"}},
 	"github.com/prometheus/client_golang":      {users: []string{"metrics", "httpgateway", "state", "internal/server/setup"}, tests: []string{"internal/dev/guides"}},
 	"github.com/prometheus/client_model":       {users: []string{"state/statetest", "internal/server/setup"}},
@@ -37,7 +37,7 @@ var thirdParties = map[string]struct{ users, tests []string }{
 	"go.yaml.in/yaml/v4":                       {tests: []string{"cmd"}},
 	"golang.org/x/exp/trace":                   {tests: []string{"internal/dev/syscalls"}},
 	"golang.org/x/sys":                         {users: []string{"clock", "storage", "transport", "internal/server/interrupt", "internal/lab/harness"}},
-	"golang.org/x/text":                        {users: []string{"internal/lab/workload", "internal/server/history", "state/internal/decode"}},
+	"golang.org/x/text":                        {users: []string{"internal/base/configfile", "internal/lab/workload", "internal/server/history", "state/internal/decode"}},
 	"gonum.org/v1/plot":                        {users: []string{"benchmarks/report"}},
 	"google.golang.org/protobuf":               {users: []string{"internal/server/setup"}},
 	"lukechampine.com/blake3":                  {users: []string{"internal/base/longhash", "internal/store/statedb", "adversary"}},

@@ -25,14 +25,13 @@ func (d *initialData) String() string { return d.path }
 func (d *initialData) Type() string   { return "string" }
 
 func (d *initialData) Set(path string) error {
-	raw, err := configfile.Open(path)
+	raw, err := configfile.Open(path, configfile.Small)
 	if err != nil {
 		return err
 	}
-	text, err := configfile.Text(raw)
-	if e, ok := errors.AsType[*configfile.Error](err); ok {
-		e.File = path
-		return fmt.Errorf("%w (encode binary values in hexadecimal or base64)", e)
+	text, err := configfile.Text(path, raw)
+	if err != nil {
+		return fmt.Errorf("%w (encode binary values in hexadecimal or base64)", err)
 	}
 	if text == "" { // The mistake would be permanent.
 		return errors.New("the file is empty; omit the flag if the application needs no initial data")

@@ -62,7 +62,7 @@ func readResponse(in io.Reader) (*response, error) {
 	if len(b) > ProofBytesMax {
 		return nil, fmt.Errorf("%w: it is longer than %d MiB", cert.ErrMalformed, ProofBytesMax>>20)
 	}
-	if text, err := configfile.Text(b); err == nil { // a Windows shell saves text as UTF-16
+	if text, err := configfile.Text("", b); err == nil { // a Windows shell saves text as UTF-16
 		text = strings.TrimSpace(text)
 		if strings.HasPrefix(text, "{") {
 			return parseResponse(text)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
@@ -56,7 +56,7 @@ func (p *plan) editSettings() error {
 	if err != nil {
 		return err
 	}
-	text, err := configfile.Text(raw)
+	text, err := configfile.Text(p.nodeFile, raw)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func commentOut(text string, keys []string) string {
 	for line := range strings.Lines(text) {
 		statement = append(statement, line)
 		var values map[string]any
-		if _, err := toml.Decode(strings.Join(statement, ""), &values); err != nil {
+		if err := toml.Unmarshal([]byte(strings.Join(statement, "")), &values); err != nil {
 			continue
 		}
 		prefix := ""

@@ -20,7 +20,7 @@ func (n *Node) checkLevelIsChosen(own storage.Log) error {
 	if g.Level > 0 || !founder || hasRun || n.hasLogOfCluster(own) {
 		return nil
 	}
-	file, err := genesis.ReadFile(n.GenesisFile, nil, new(genesis.File))
+	file, err := genesis.ReadFile(n.GenesisFile, configfile.Small, nil, new(genesis.File))
 	if err != nil || file.Has("level") {
 		return err
 	}

@@ -22,7 +22,7 @@ var genesisRules = configfile.Rules{
 
 // Read decodes a configuration file into a struct.
 func Read(path string, rules configfile.Rules, into any) (*configfile.TOML, error) {
-	return genesis.ReadFile(path, rules, into)
+	return genesis.ReadFile(path, configfile.Large, rules, into)
 }
 
 // ReadGenesis reads a genesis.toml. It also returns the members' addresses.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -118,7 +119,7 @@ func TestGenesisSaysWhatIsAgreed(t *testing.T) {
 	require.Zero(t, silent.ReplyBytes+silent.OpBytes+silent.BlockBytes)
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(path, bytes.ReplaceAll(text, []byte("\n# "), []byte("\n")), 0o600))
+	require.NoError(t, os.WriteFile(path, regexp.MustCompile(`(?m)^# (\w+ = )`).ReplaceAll(text, []byte("$1")), 0o600))
 	said, _, err := ReadGenesis(path)
 	require.NoError(t, err)
 	require.Equal(t, silent.Limits(), said.Limits())

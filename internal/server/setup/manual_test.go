@@ -9,8 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/BurntSushi/toml"
+	"github.com/pelletier/go-toml/v2"
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 const guide = "../../../docs/configuration.md"
@@ -39,15 +41,16 @@ func TestManualListsKeysThatReload(t *testing.T) {
 		before := inEffect()
 
 		var file map[string]any
-		_, err = toml.DecodeFile(path, &file)
+		text, err := os.ReadFile(path)
 		require.NoError(t, err)
+		require.NoError(t, toml.Unmarshal(text, &file))
 		require.Contains(t, samples, f.Type.String())
-		file[keyOf(f)] = samples[f.Type.String()]
-		text, err := toml.Marshal(file)
+		file[configfile.KeyOf(f)] = samples[f.Type.String()]
+		text, err = toml.Marshal(file)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(path, text, 0o600))
 		require.NoError(t, n.Reload())
 
-		require.Equal(t, inEffect() != before, strings.Contains(sentence, "`"+keyOf(f)+"`"), "%s in %q", keyOf(f), sentence)
+		require.Equal(t, inEffect() != before, strings.Contains(sentence, "`"+configfile.KeyOf(f)+"`"), "%s in %q", configfile.KeyOf(f), sentence)
 	}
 }

@@ -45,7 +45,7 @@ func (c *Cluster) OverridesFile() string {
 // readOverrides reads an addresses.toml. A file that does not exist overrides nothing.
 func readOverrides(path string) (map[transport.Peer]string, error) {
 	overrides := make(map[transport.Peer]string)
-	b, err := configfile.Open(path)
+	b, err := configfile.Open(path, configfile.Small)
 	if errors.Is(err, fs.ErrNotExist) {
 		return overrides, nil
 	}

@@ -35,7 +35,7 @@ func TestInvalidOverrides(t *testing.T) {
 		overrideEntry(key, "a"):                               "missing port",
 		overrideEntry(key, ""):                                "must not be empty",
 		"[[member]]\nkey = '3'\naddress = 'a:1'":              "key: ",
-		"[[member]]\nid = 3\naddress = 'a:1'":                 "key is missing",
+		"[[member]]\naddress = 'a:1'":                         "key is missing",
 	} {
 		require.NoError(t, os.WriteFile(c.OverridesFile(), []byte(text), 0o600))
 		err := c.ReloadOverrides()

@@ -52,7 +52,7 @@ var planRules = configfile.Rules{
 
 // ReadPlan reads a plan file and verifies it against the cluster's genesis.
 func (c *Cluster) ReadPlan(path string) (*Plan, error) {
-	b, err := configfile.Open(path)
+	b, err := configfile.Open(path, configfile.Large)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &configfile.Error{What: path + " does not exist; 'twothirds member --help' lists the commands that write a plan"}
 	}

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/BurntSushi/toml"
 
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
@@ -60,34 +57,37 @@ type Target struct {
 func (t *Target) Members() []message.Member { return t.genesis.Members }
 
 // complete returns the target's genesis with the old cluster's initial data, level and limits wherever the file omits
-// them, and the keys that the file must get for that. With the defaults, the cluster could refuse operations that the old
+// them, and the lines that the file must get for that. With the defaults, the cluster could refuse operations that the old
 // one took.
 // A genesis with an origin is final, so every release that joins computes the same id.
-func (t *Target) complete(old *message.Genesis) (g message.Genesis, added map[string]any) {
-	g, added = t.genesis, make(map[string]any)
+func (t *Target) complete(old *message.Genesis) (g message.Genesis, added string) {
+	g = t.genesis
 	if g.Origin != nil {
 		return g, added
 	}
-	inheritKey(t, added, "initial_data", &g.InitialData, old.InitialData)
-	inheritKey(t, added, "level", &g.Level, old.Level)
+	added += inheritKey(t, "initial_data", &g.InitialData, old.InitialData)
+	added += inheritKey(t, "level", &g.Level, old.Level)
 
-	full, keys := g, maps.Clone(added)
-	inheritKey(t, keys, "op_bytes", &full.OpBytes, old.OpBytes)
-	inheritKey(t, keys, "block_bytes", &full.BlockBytes, old.BlockBytes)
-	inheritKey(t, keys, "sessions", &full.Sessions, old.Sessions)
-	inheritKey(t, keys, "session_window", &full.SessionWindow, old.SessionWindow)
-	inheritKey(t, keys, "reply_bytes", &full.ReplyBytes, old.ReplyBytes)
+	full := g
+	keys := added
+	keys += inheritKey(t, "op_bytes", &full.OpBytes, old.OpBytes)
+	keys += inheritKey(t, "block_bytes", &full.BlockBytes, old.BlockBytes)
+	keys += inheritKey(t, "sessions", &full.Sessions, old.Sessions)
+	keys += inheritKey(t, "session_window", &full.SessionWindow, old.SessionWindow)
+	keys += inheritKey(t, "reply_bytes", &full.ReplyBytes, old.ReplyBytes)
 	if _, _, err := full.Cluster(); err != nil { // the file has chosen limits that the old ones do not fit
 		return g, added
 	}
 	return full, keys
 }
 
-func inheritKey[T comparable](t *Target, added map[string]any, key string, field *T, old T) {
-	if !t.sets(key) && *field != old {
-		*field = old
-		added[key] = old
+// inheritKey sets a field that the file omits to its old value, and returns the line that the file then needs.
+func inheritKey[T comparable](t *Target, key string, field *T, old T) string {
+	if t.sets(key) || *field == old {
+		return ""
 	}
+	*field = old
+	return configfile.Assignment(key, old)
 }
 
 // ReadTarget reads the node.toml of a replica that is to be restored from a backup of the cluster old. With join, its
@@ -103,7 +103,7 @@ func ReadTarget(nodeFile string, old message.Digest, join bool) (*Target, error)
 	if t.genesis, _, err = ReadGenesis(t.genesisFile); err != nil {
 		return nil, err
 	}
-	file, err := genesis.ReadFile(t.genesisFile, nil, new(genesis.File))
+	file, err := genesis.ReadFile(t.genesisFile, configfile.Small, nil, new(genesis.File))
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (r *Restore) GenesisText(g *message.Genesis) (string, error) {
 	for _, m := range g.Members {
 		f.Members = append(f.Members, genesis.Member{ID: uint32(m.ID), Key: crypto.FormatPublic(m.Key), Power: m.Power, Address: configfile.Address(m.Address)})
 	}
-	text, err := encode(f)
+	text, err := configfile.Marshal(f, indent)
 	if err != nil {
 		return "", err
 	}
@@ -190,16 +190,16 @@ func (r *Restore) GenesisText(g *message.Genesis) (string, error) {
 
 // originText returns the tables of an origin. The checksum is a comment, because it is no part of the genesis.
 func (r *Restore) originText(o *message.Origin) (string, error) {
-	table, err := encode(struct {
+	table, err := configfile.Marshal(struct {
 		Origin *genesis.Origin `toml:"origin"`
-	}{genesis.OriginOf(o)})
+	}{genesis.OriginOf(o)}, indent)
 	head, keys, _ := strings.Cut(string(table), "\n")
 	return fmt.Sprintf("\n%s # The backup on which this cluster was founded. Do not edit.\n"+
 		"  # 'twothirds backup save' printed its checksum as %s\n%s", head, r.Digest.Hex(), keys), err
 }
 
 // addOrigin appends the origin to a genesis file, puts the added keys at its top, and keeps the rest of its text.
-func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any) error {
+func (r *Restore) addOrigin(path string, o *message.Origin, added string) error {
 	table, err := r.originText(o)
 	if err != nil {
 		return err
@@ -211,16 +211,12 @@ func (r *Restore) addOrigin(path string, o *message.Origin, added map[string]any
 	if err != nil {
 		return err
 	}
-	text, err := configfile.Text(raw) // the table cannot be appended to UTF-16
+	text, err := configfile.Text(path, raw) // the table cannot be appended to UTF-16
 	if err != nil {
 		return err
 	}
 	if len(added) > 0 {
-		lines, err := toml.Marshal(added)
-		if err != nil {
-			return err
-		}
-		text = fmt.Sprintf("# As in the cluster that was backed up:\n%s\n%s", lines, text)
+		text = fmt.Sprintf("# As in the cluster that was backed up:\n%s\n%s", added, text)
 	}
 	if err := replaceFile(path, text+table); err != nil {
 		return fmt.Errorf("add the origin to the genesis: %w; make the file and its directory writable", err)

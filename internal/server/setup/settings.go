@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/BurntSushi/toml"
-
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -32,10 +31,13 @@ func (f *NodeFile) timeoutMin() time.Duration { return cmp.Or(f.TimeoutMin, 500*
 func Settings(v any, unknown ...string) string {
 	var text strings.Builder
 	for f, value := range reflect.ValueOf(v).Fields() {
-		if key := keyOf(f); hasNoValue(f, value) || slices.Contains(unknown, key) {
+		switch key := configfile.KeyOf(f); {
+		case hasNoValue(f, value) || slices.Contains(unknown, key):
 			fmt.Fprintf(&text, "# %s is not set\n", key)
-		} else {
-			fmt.Fprintf(&text, "%s = %s\n", key, setting(f, value))
+		case value.IsZero() && f.Tag.Get("default") != "":
+			fmt.Fprintf(&text, "%s = %s\n", key, f.Tag.Get("default"))
+		default:
+			text.WriteString(configfile.Assignment(key, value.Interface()))
 		}
 	}
 	return text.String()
@@ -50,30 +52,4 @@ func hasNoValue(f reflect.StructField, v reflect.Value) bool {
 		return v.IsZero() && f.Tag.Get("default") == "" && strings.Contains(f.Tag.Get("toml"), ",omit")
 	}
 	return false
-}
-
-func setting(f reflect.StructField, v reflect.Value) string {
-	if d := f.Tag.Get("default"); d != "" && v.IsZero() {
-		return d
-	}
-	return inline(v)
-}
-
-// inline formats a value in TOML syntax, with inline tables.
-func inline(v reflect.Value) string {
-	var parts []string
-	switch v = reflect.Indirect(v); v.Kind() {
-	case reflect.Struct:
-		for f, value := range v.Fields() {
-			parts = append(parts, keyOf(f)+" = "+setting(f, value))
-		}
-		return "{ " + strings.Join(parts, ", ") + " }"
-	case reflect.Slice:
-		for i := range v.Len() {
-			parts = append(parts, "\n  "+inline(v.Index(i))+",")
-		}
-		return "[" + strings.Join(parts, "") + "\n]"
-	}
-	b, _ := toml.Marshal(map[string]any{"v": v.Interface()}) // every scalar that the decoder fills can be encoded
-	return strings.TrimSpace(strings.TrimPrefix(string(b), "v = "))
 }

@@ -105,7 +105,7 @@ func (t *Testnet) Write() error {
 		return err
 	}
 	if r := t.Restore; r != nil {
-		if err := r.addOrigin(path, r.newOrigin(), nil); err != nil {
+		if err := r.addOrigin(path, r.newOrigin(), ""); err != nil {
 			return err
 		}
 	}
@@ -192,7 +192,7 @@ func writeNode(path string, n NodeFile) error {
 	if n.Join == "" {
 		return Write(path, n)
 	}
-	text, err := encode(n)
+	text, err := configfile.Marshal(n, indent)
 	if err != nil {
 		return err
 	}

@@ -13,9 +13,9 @@ func TestEditAcceptsEachEncoding(t *testing.T) {
 	var d Directory
 	d.Settings.Key = "key.pem"
 	for name, raw := range map[string]string{
-		"byte-order mark":  "\ufeff" + text,
-		"carriage returns": strings.ReplaceAll(text, "\n", "\r"),
-		"UTF-16":           "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
+		"byte-order mark": "\ufeff" + text,
+		"CRLF":            strings.ReplaceAll(text, "\n", "\r\n"),
+		"UTF-16":          "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
 	} {
 		edited, err := d.edit([]byte(raw), "a.example.com:7600")
 

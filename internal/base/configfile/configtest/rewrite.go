@@ -20,12 +20,10 @@ type rewriting struct {
 var saved = []rewriting{
 	{"byte-order mark", func(s string, _ int) string { return "\ufeff" + s }},
 	{"Windows line ends", func(s string, _ int) string { return strings.ReplaceAll(s, "\n", "\r\n") }},
-	{"old Mac line ends", func(s string, _ int) string { return strings.ReplaceAll(s, "\n", "\r") }},
 	{"no last line end", func(s string, _ int) string { return strings.TrimRight(s, "\n") }},
 	{"lines at the end", func(s string, _ int) string { return s + "\n \n\n" }},
 	{"UTF-16", func(s string, _ int) string { return "\xff\xfe" + utf16(s, 0) }},
 	{"UTF-16, big-endian", func(s string, _ int) string { return "\xfe\xff" + utf16(s, 1) }},
-	{"UTF-16 without a mark", func(s string, _ int) string { return utf16(s, 0) }},
 }
 
 // utf16 encodes s as UTF-16. low is the index of the low byte: 0 for little-endian, 1 for big-endian.
@@ -109,6 +107,8 @@ var mistyped = []rewriting{
 	{"C comment", nth(assignment, "// note\n$0")},
 	{"another encoding", nth(assignment, "# M\xfcller\n$0")},
 	{"zero bytes", func(s string, _ int) string { return s + "\x00\x00" }},
+	{"old Mac line ends", func(s string, _ int) string { return strings.ReplaceAll(s, "\n", "\r") }},
+	{"UTF-16 without a mark", func(s string, _ int) string { return utf16(s, 0) }},
 }
 
 // TOML checks that read returns the same value for all equivalent variants of text, and an error for all mistaken ones.
