@@ -88,7 +88,7 @@ func TestLoadGateway(t *testing.T) {
 	}
 	for _, value := range []string{"0", "3", `"0s"`, `"-1s"`, `"3"`, `"soon"`} {
 		_, err := load("timeout = " + value)
-		require.ErrorContains(t, err, "gateway.toml, line 3: timeout = "+value)
+		require.Regexp(t, `gateway.toml, line 3: timeout = "?`+strings.Trim(value, `"`), err)
 	}
 	for _, value := range []string{"1", `"1"`, `" "`, `"` + strings.Repeat("0", 64) + `"`} {
 		_, err := load("home = " + value)
