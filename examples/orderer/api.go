@@ -17,8 +17,9 @@ type broadcastRequest struct{ Tx string }
 type broadcastReply struct{ Block message.Seq }
 
 type deliverRequest struct {
-	After message.Seq   // the follower has the blocks up to this one
-	Epoch message.Epoch // the newest that it knows
+	After             message.Seq   // the follower has a head of this block
+	Epoch             message.Epoch // the newest that it knows
+	Accepted, Missing message.Seq   // it still lacks the blocks above Accepted, up to Missing
 }
 
 // A delivery has a head, or one of the blocks that the last head proves.
@@ -28,8 +29,8 @@ type delivery struct {
 	Block  *block `json:",omitempty"`
 }
 
-// deliveryBytesMax bounds what a follower reads at once. A block has at most 1 MiB, which JSON can make six times as long.
-const deliveryBytesMax = 8 << 20
+// deliveryBytesMax bounds what a follower reads at once. A block has at most 2 MiB, which JSON can make six times as long.
+const deliveryBytesMax = 13 << 20
 
 var service = grpc.ServiceDesc{
 	ServiceName: "orderer.Orderer",

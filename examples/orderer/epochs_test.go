@@ -86,7 +86,7 @@ func (l *lab) stream(f *follower, member int) func() (delivery, error) {
 	conn, err := dialGRPC(l.ports[member])
 	require.NoError(l.t, err)
 	l.t.Cleanup(func() { conn.Close() })
-	stream, err := callDeliver(l.ctx, conn, deliverRequest{After: f.tip.seq, Epoch: f.members.Epoch()})
+	stream, err := callDeliver(l.ctx, conn, f.request())
 	require.NoError(l.t, err)
 	return func() (d delivery, err error) {
 		err = stream.RecvMsg(&d)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
@@ -76,6 +77,43 @@ func TestFollowerThroughFaults(t *testing.T) {
 			l.requireWhole(again)
 		}
 	}
+	l.followInShortTurns()
+}
+
+// followInShortTurns has a new follower get two deliveries from each member in turn. The members have compacted their logs,
+// so their first heads cover many blocks.
+func (l *lab) followInShortTurns() {
+	var blocks []block
+	f := l.newFollower(&blocks, nil)
+	last := slices.Max(slices.Collect(maps.Values(l.ordered)))
+	for member := 1; member <= 4; member++ {
+		l.await("the last block", func() bool { return l.status(member).Executed >= last })
+	}
+	resumed := 0
+	for turns := 0; f.tip.seq < last; turns++ {
+		require.Less(l.t, turns, int(last), "each turn must add a block")
+		if len(f.held) > 0 {
+			resumed++
+		}
+		receive := l.stream(f, 1+turns%4)
+		left := 2
+		err := f.advance(func() (delivery, error) {
+			if left == 0 {
+				return delivery{}, io.EOF
+			}
+			left--
+			return receive()
+		})
+		if err != nil {
+			require.ErrorIs(l.t, err, io.EOF)
+		}
+	}
+	require.Positive(l.t, resumed)
+	l.requireWhole(blocks)
+
+	f.next.seq = last + 1000
+	_, err := l.stream(f, 1)()
+	require.Equal(l.t, codes.Unavailable, status.Code(err), "blocks that the member lacks")
 }
 
 // catchUp lets a follower read from one member until it has all acknowledged transactions.
@@ -84,7 +122,7 @@ func (l *lab) catchUp(f *follower, member int) {
 	conn, err := dialGRPC(l.ports[member])
 	require.NoError(l.t, err)
 	defer conn.Close()
-	stream, err := callDeliver(l.ctx, conn, deliverRequest{After: f.tip.seq, Epoch: f.members.Epoch()})
+	stream, err := callDeliver(l.ctx, conn, f.request())
 	require.NoError(l.t, err)
 	for last := slices.Max(slices.Collect(maps.Values(l.ordered))); f.tip.seq < last; {
 		before := *f
@@ -114,12 +152,14 @@ func replay(list []delivery) func() (delivery, error) {
 func requireRefusals(t *testing.T, f follower, genuine []delivery) {
 	f.accept = func(b block) { require.Fail(t, "a forgery was accepted", "block %d", b.Seq) }
 	refuse := func(what string, list []delivery) {
-		list = append(slices.Clone(list), genuine[0]) // the stream goes on
-		require.ErrorIs(t, f.advance(replay(list)), errUnproved, what)
+		fresh := f
+		require.ErrorIs(t, fresh.advance(replay(list)), errUnproved, what)
 	}
 	for _, i := range []int{1, len(genuine)/2 + 1, len(genuine) - 1} {
-		if i < len(genuine) {
+		if i < len(genuine)-1 { // without the last block, the follower only waits
 			refuse("an omitted block", slices.Delete(slices.Clone(genuine), i, i+1))
+		}
+		if i < len(genuine) {
 			refuse("a forged block", slices.Replace(slices.Clone(genuine), i, i+1, forge(genuine[i])))
 		}
 	}
@@ -209,6 +249,38 @@ func TestCommands(t *testing.T) {
 	require.Equal(t, fmt.Sprintf(`block %d: ["hello"]`, seq), lines.Text())
 	require.NoError(t, follow.Process.Signal(os.Interrupt))
 	require.NoError(t, follow.Wait())
+}
+
+// A member's standard error is a full pipe that nobody reads. The member orders a transaction, and stops gracefully.
+func TestBlockedStandardError(t *testing.T) {
+	longtest.Slow(t)
+	l := newLab(t)
+	l.status(0)
+	l.kill(0)
+	unread, full, err := os.Pipe()
+	require.NoError(t, err)
+	defer unread.Close()
+	defer full.Close()
+	require.NoError(t, full.SetWriteDeadline(time.Now().Add(time.Second)))
+	_, err = full.Write(make([]byte, 4<<20))
+	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	member := l.command("serve", l.file(0, "node.toml"))
+	member.Stderr = full
+	require.NoError(t, member.Start())
+	l.processes[0] = member
+
+	l.load(0, 1)
+
+	require.NoError(t, member.Process.Signal(os.Interrupt))
+	require.NoError(t, member.Wait())
+}
+
+func TestErrorIsPrintedBeforeTheExit(t *testing.T) {
+	longtest.Slow(t)
+	l := &lab{t: t, ctx: t.Context()}
+	output, err := l.command("serve").CombinedOutput()
+	require.EqualError(t, err, "exit status 1")
+	require.Equal(t, errUsage.Error()+"\n", string(output))
 }
 
 func TestUsage(t *testing.T) {
