@@ -1,7 +1,7 @@
 import { type Bytes, toText } from "./bytes.js";
 import type { Gateways } from "./gateways.js";
-import { bytesOf, chunks, type Gateway, GatewayError, lengthLimit, parseObject, request } from "./http.js";
-import { pause, until, within } from "./wait.js";
+import { bytesOf, chunks, type Gateway, GatewayError, hear, lengthLimit, parseObject, request } from "./http.js";
+import { pause, until } from "./wait.js";
 
 /** An event of the application. It is proved if the client has a genesis, unless proveReads is false. */
 export interface ClusterEvent {
@@ -37,7 +37,8 @@ export async function* follow(
     try {
       for (;;) {
         // A gateway that withholds events looks like an idle cluster, so a quiet stream moves on too.
-        const next = within(gateways.timeout / 2, nextEvent(stream.messages, after));
+        const idle = after === stream.start;
+        const next = hear(stream.gateway, gateways.timeout / 2, nextEvent(stream.messages, after), idle);
         const event = await until(
           next.catch(() => undefined),
           signal,

@@ -17,9 +17,9 @@ import { toText } from "./bytes.js";
 import { type Cursor, formatStart, parseStart, resolveStart, type Start } from "./cursor.js";
 import { type ClusterEvent, type EventOptions, type Message, parse } from "./events.js";
 import type { Gateways } from "./gateways.js";
-import { doubt, type Gateway, GatewayError, parseObject, request, UnprovedError } from "./http.js";
+import { doubt, type Gateway, GatewayError, hear, parseObject, request, UnprovedError } from "./http.js";
 import type { Read, Trust } from "./trust.js";
-import { describe, pause, until, within } from "./wait.js";
+import { describe, pause, until } from "./wait.js";
 
 /** When every gateway has so many strikes, the events end with an error. */
 const strikesMax = 3;
@@ -174,7 +174,9 @@ class Stream {
 
   async #receive(ms: number): Promise<Message | undefined> {
     const next = () => nextMessage(this.connection.messages).catch(() => undefined);
-    const message = ms > 0 ? await within(ms, next()).catch(() => "late" as const) : "late";
+    const idle = this.bytes === 0;
+    const message =
+      ms > 0 ? await hear(this.connection.gateway, ms, next(), idle).catch(() => "late" as const) : "late";
     this.timedOut = message === "late";
     return message === "late" ? undefined : message;
   }

@@ -2,7 +2,7 @@
 // been silent for hedgeDelay. Each of them retries on its own, and the first valid answer wins. So a faulty gateway can
 // delay a call by hedgeDelay, and its penalty then makes later calls begin elsewhere.
 
-import { BusyError, type Gateway, GatewayError, UnprovedError } from "./http.js";
+import { BusyError, type Gateway, GatewayError, hear, UnprovedError } from "./http.js";
 import { describe, pause, until, within } from "./wait.js";
 
 /** After so many milliseconds, a gateway that was slow or has failed gets another chance to be asked first. */
@@ -147,7 +147,7 @@ class Race<T> {
     const start = performance.now();
     this.#inFlight.add(request);
     try {
-      const answer = await within(this.limits.timeout / 2, this.call.ask(gateway, request));
+      const answer = await hear(gateway, this.limits.timeout / 2, this.call.ask(gateway, request));
       if (this.#over.signal.aborted) return;
       const elapsed = performance.now() - start;
       penalize(gateway, elapsed > this.limits.hedgeDelay / 4 ? elapsed : 0);

@@ -2,6 +2,7 @@
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { type Bytes, fromBase64 } from "./bytes.js";
+import { within } from "./wait.js";
 
 /** The address of a gateway without "/v1", and the token that only this gateway gets. */
 export interface Gateway {
@@ -63,10 +64,19 @@ const permanentStatuses = [400, 401, 403, 404, 405, 410, 413, 415, 422, 431, 501
 /** Gateways put these words before the application's reason. */
 const refusalSyntax = /^client: the query failed: (.*)/s;
 
-/** Returns a response with status 200, or throws. */
-export async function request(gateway: Gateway, path: string, init: RequestInit): Promise<Response> {
+/** In Node.js, returns a dispatcher that asks the program's own for HTTP/1.1, and so keeps its proxy and certificates. */
+export function dispatcher(): object | undefined {
+  new Headers(); // Node.js creates its global dispatcher at the first use of such a class
+  const shared = Reflect.get(globalThis, Symbol.for("undici.globalDispatcher.2"));
+  const dispatch = (options: object, handler: object) => shared.dispatch({ ...options, allowH2: false }, handler);
+  return shared && { dispatch, isMockActive: shared.isMockActive };
+}
+
+/** Returns a response with status 200, or throws. In Node.js, an abort closes the connection, unless that is shared. */
+export async function request(gateway: Gateway, path: string, init: RequestInit, shared = false): Promise<Response> {
   const headers = gateway.token ? { Authorization: `Bearer ${gateway.token}` } : {};
-  const response = await fetch(`${gateway.url}/v1/${path}`, { ...init, headers, redirect: "manual" });
+  const options = { ...init, headers, redirect: "manual" as const, dispatcher: shared ? undefined : dispatcher() };
+  const response = await fetch(`${gateway.url}/v1/${path}`, options);
   if (response.status === 200) return response;
   throw await failureOf(response, path);
 }
@@ -98,11 +108,44 @@ function retryAfter(headers: Headers): number {
   return Number.isNaN(ms) ? 0 : Math.max(ms, 0);
 }
 
+/** Until when each address's HTTP/2 connection is avoided. A router may have lost it, which Node.js notices in 120 s. */
+const suspected = new Map<string, number>();
+
+/** Calls share a connection, except after one was aborted on it and until another is answered on it. */
 export async function post(gateway: Gateway, path: string, body: Bytes, signal: AbortSignal) {
-  return readObject(await request(gateway, path, { method: "POST", body, signal }));
+  const shared = performance.now() >= (suspected.get(gateway.url) ?? 0);
+  try {
+    return await readObject(await request(gateway, path, { method: "POST", body, signal }, shared));
+  } finally {
+    if (shared) suspected.set(gateway.url, signal.aborted ? performance.now() + 120_000 : 0);
+  }
 }
 
-/** Yields a body as it arrives. The caller releases the connection by aborting the request. */
+/** Chromium pings a connection when a request begins after so much silence, and replaces it after as much again. */
+const pingAfter = 10_000;
+/** When each gateway has last answered, or was pinged. */
+const checked = new WeakMap<Gateway, number>();
+
+/**
+ * Waits for a gateway as within does. A browser retries on the same HTTP/2 connection until a ping shows that it is lost,
+ * so a small request causes that ping as early as possible. For an idle stream, its regular reconnection does that.
+ */
+export async function hear<T>(gateway: Gateway, ms: number, reply: Promise<T>, idle = false): Promise<T> {
+  if (idle || !gateway.url.startsWith("https:")) return within(ms, reply);
+  const check = () => checked.set(gateway, performance.now());
+  const quiet = () => performance.now() - (checked.get(gateway) ?? -Infinity) > pingAfter;
+  if (quiet()) check(); // this request causes a ping itself
+  const timer = setInterval(() => {
+    if (!quiet() || dispatcher()) return;
+    check();
+    request(gateway, "openapi.json", { signal: AbortSignal.timeout(pingAfter) }).then(check, () => {});
+  }, 250);
+  const value = await within(ms, reply).finally(() => clearInterval(timer));
+  check();
+  return value;
+}
+
+/** Yields a body as it arrives. The caller ends it by aborting the request. */
 export async function* chunks(response: Response): AsyncGenerator<string> {
   const reader = response.body?.getReader();
   const decoder = new TextDecoder();
