@@ -5,6 +5,9 @@ type Decoder<T> = (value: unknown, path: string) => T;
 
 export function parseToml<T>(text: string, decode: Decoder<T>): T {
   if (typeof text !== "string") throw new Error("pass the text of the file as a string");
+  // The parser would drop a quote there, and so compute another cluster id than the replicas.
+  if (/(?<!\\)(\\\\)*\\[ \t\r]*\n\s*""""/.test(text))
+    throw new Error('a line that ends in a backslash is followed by four quotes; write the first of them as \\"');
   // A string of several lines must not depend on the line endings of the file.
   return decode(parse(text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n"), { integersAsBigInt: true }), "");
 }

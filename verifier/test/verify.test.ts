@@ -207,3 +207,12 @@ test("envelopes are those of package state/signed", async () => {
   await assert.rejects(signOperation(signer, "shop", -1n, ""), RangeError);
   await assert.rejects(signOperation(signer, "shop", 1n << 64n, ""), RangeError);
 });
+
+test("a string that the parser would misread is refused", () => {
+  const genesis = vectors.clusters.find((v) => v.id && !v.genesis.includes("initial_data"))?.genesis;
+  const id = (data: string) => readCluster(`initial_data = ${data}\n${genesis}`).id;
+
+  assert.throws(() => id('"""a\\\n""""'), VerificationError);
+  assert.equal(id('"""a\\\n\\""""'), id("'a\"'"));
+  assert.equal(id('"""a\\\\\n""""'), id('"a\\\\\\n\\""'));
+});

@@ -53,7 +53,7 @@ func (t *TOML) admit(root reflect.Type) ([]byte, error) {
 	var p unstable.Parser
 	p.Reset([]byte(t.text))
 	table := place{typ: root}
-	for headers := 0; len(t.wrong) <= errorsMax && p.NextExpression(); {
+	for headers := 0; !t.full() && p.NextExpression(); {
 		e := p.Expression()
 		if e.Kind == unstable.KeyValue {
 			a.value(a.follow(table, e), e.Value())
@@ -122,7 +122,7 @@ func (a *admission) enter(at place, offset int, begins bool) place {
 }
 
 func (a *admission) value(at place, v *unstable.Node) {
-	if at.typ == nil || len(a.wrong) > errorsMax {
+	if at.typ == nil {
 		return
 	}
 	kind, want := expected(at)
@@ -133,11 +133,11 @@ func (a *admission) value(at place, v *unstable.Node) {
 		a.mismatch(at, v, want)
 	case v.Kind == unstable.InlineTable:
 		a.keys[at.path] = int(v.Raw.Offset)
-		for pairs := v.Children(); pairs.Next(); {
+		for pairs := v.Children(); !a.full() && pairs.Next(); {
 			a.value(a.follow(at, pairs.Node()), pairs.Node().Value())
 		}
 	case v.Kind == unstable.Array:
-		for i, list := 0, v.Children(); list.Next(); i++ {
+		for i, list := 0, v.Children(); !a.full() && list.Next(); i++ {
 			a.value(place{fmt.Sprintf("%s[%d]", at.path, i), at.typ.Elem()}, list.Node())
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"regexp"
 	"strings"
 )
 
@@ -44,10 +43,15 @@ func (r Rule) And(o Rule) Rule {
 // of returns the rule for the key at a path.
 func (r Rules) of(path string) Rule { return r[plain(path)] }
 
-var index = regexp.MustCompile(`\[\d+\]`)
-
 // plain returns a path without its indices.
-func plain(path string) string { return index.ReplaceAllString(path, "") }
+func plain(path string) string {
+	head, rest, indexed := strings.Cut(path, "[")
+	if !indexed {
+		return path
+	}
+	_, rest, _ = strings.Cut(rest, "]")
+	return head + plain(rest)
+}
 
 // Check returns an error if a field of a struct with toml tags is out of bounds. It treats zero fields as unset. Pass a
 // pointer if the struct has an Address or a Path, which it normalizes.
@@ -62,7 +66,7 @@ func (r Rules) Check(v any) error {
 func (t *TOML) check(v reflect.Value, path, words string) {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.Slice:
-		for i := range v.Len() {
+		for i := 0; i < v.Len() && !t.full(); i++ {
 			t.check(v.Index(i), fmt.Sprintf("%s[%d]", path, i), words)
 		}
 	case reflect.Struct:

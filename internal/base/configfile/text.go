@@ -20,7 +20,7 @@ import (
 
 // The limits on the size of a file. Open refuses a larger one.
 const (
-	Small = 4 << 20  // a genesis with the most members and the largest initial data takes 1.5 MB in UTF-16
+	Small = 4 << 20  // a genesis with the most members and the largest initial data takes 2 MB in UTF-16
 	Large = 64 << 20 // for files that grow with time or with the clients; the result of a one-hour benchmark takes 5 MB
 )
 

@@ -81,10 +81,13 @@ func (t *TOML) Wrong(path, format string, args ...any) {
 func (t *TOML) wrongAt(offset int, format string, args ...any) {
 	if len(t.wrong) < errorsMax {
 		t.wrong = append(t.wrong, &Error{File: t.name, Line: lineAt(t.text, offset), What: fmt.Sprintf(format, args...)})
-	} else if len(t.wrong) == errorsMax {
+	} else if !t.full() {
 		t.wrong = append(t.wrong, &Error{File: t.name, What: "further mistakes are not shown"})
 	}
 }
+
+// full reports whether it is pointless to look for further mistakes.
+func (t *TOML) full() bool { return len(t.wrong) > errorsMax }
 
 func lineAt(text string, offset int) int {
 	if offset < 0 {
