@@ -81,7 +81,7 @@ func writeCluster(t *testing.T, text, epochs string) string {
 	file := filepath.Join(t.TempDir(), "genesis.toml")
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	if epochs != "" {
-		require.NoError(t, os.WriteFile(genesis.EpochsFile(file), []byte(epochs), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(file), "epochs.toml"), []byte(epochs), 0o600))
 	}
 	return file
 }

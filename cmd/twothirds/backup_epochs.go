@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +36,7 @@ func (k *knownEpochs) read(genesisFile string, g *message.Genesis) (err error) {
 	if k.history, err = genesis.ReadEpochs(genesisFile, g); err != nil {
 		return err
 	}
-	beside := genesis.EpochsFile(genesisFile)
+	beside := genesis.EpochsFile(genesisFile, g)
 	if k.file != "" {
 		named, err := genesis.ReadEpochsFile(k.file, g)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +48,7 @@ func (k *knownEpochs) read(genesisFile string, g *message.Genesis) (err error) {
 		if k.history, err = k.history.Extend(crypto.Ed25519{}, named.Certs()...); err != nil {
 			return fmt.Errorf("%s contradicts %s: %w; keep the one whose members you know to be right", k.file, beside, err)
 		}
-	} else if _, err := os.Stat(beside); errors.Is(err, fs.ErrNotExist) {
+	} else if !genesis.Exists(beside) {
 		k.missing = beside
 	}
 	if k.required && k.missing != "" {

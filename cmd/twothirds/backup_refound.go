@@ -245,6 +245,6 @@ func (f *refoundFlags) advise(w io.Writer, settings *setup.NodeFile, others stri
 	if len(f.options.Replace)+len(f.options.Remove) > 0 {
 		fmt.Fprintln(w, "If an organization has left, first remove its keys from client_keys, client_keys_dir and backup_keys.")
 	}
-	fmt.Fprintf(w, "Give %s to every gateway, client, verifier, fencing guard and backup job. Move away the epochs.toml\n"+
-		"beside each old copy, and restart them. Then save a new backup. See docs/backup.md#what-a-restore-changes.\n", settings.Genesis)
+	fmt.Fprintf(w, "Give %s to every gateway, client, verifier, fencing guard and backup job. Move away the old cluster's\n"+
+		"epochs.toml beside each old copy, and restart them. Then save a new backup. See docs/backup.md#what-a-restore-changes.\n", settings.Genesis)
 }

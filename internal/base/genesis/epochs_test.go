@@ -22,7 +22,7 @@ func TestReadEpochsVerifiesTheHistory(t *testing.T) {
 	file := func(first, second string) string { return fmt.Sprintf("certificates = [%q, %q]\n", first, second) }
 	path := filepath.Join(t.TempDir(), "genesis.toml")
 	read := func(text string) (*message.Epochs, error) {
-		require.NoError(t, os.WriteFile(genesis.EpochsFile(path), []byte(text), 0o600))
+		require.NoError(t, os.WriteFile(genesis.EpochsFile(path, &c.Genesis), []byte(text), 0o600))
 		return genesis.ReadEpochs(path, &c.Genesis)
 	}
 
@@ -56,7 +56,7 @@ func TestHistoryWithoutAFile(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, history.Epoch())
 
-	_, err = genesis.ReadEpochsFile(genesis.EpochsFile(path), &c.Genesis)
+	_, err = genesis.ReadEpochsFile(genesis.EpochsFile(path, &c.Genesis), &c.Genesis)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/durable"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/server/aside"
@@ -63,7 +64,7 @@ func (p *plan) writeGenesis() error {
 		return err
 	}
 	if idOf(&p.current) != p.Cluster {
-		if err := p.keep(genesis.EpochsFile(p.genesisFile)); err != nil {
+		if err := p.keep(genesis.EpochsFile(p.genesisFile, &p.current)); err != nil {
 			return err
 		}
 	}
@@ -71,11 +72,14 @@ func (p *plan) writeGenesis() error {
 }
 
 // writeEpochs replaces the old cluster's epochs.toml. Replicas may share the file, so it may be the new cluster's already.
+// A neighbour's file causes no error, and so stays.
 func (p *plan) writeEpochs() error {
-	if _, err := genesis.ReadEpochs(p.genesisFile, &p.Genesis); err == nil {
-		return nil
+	_, err := genesis.ReadEpochs(p.genesisFile, &p.Genesis)
+	unfit, ok := errors.AsType[*configfile.Error](err)
+	if !ok {
+		return err
 	}
-	return p.replace(genesis.EpochsFile(p.genesisFile), "# The members have not changed since the restore.\ncertificates = []\n")
+	return p.replace(unfit.File, "# The members have not changed since the restore.\ncertificates = []\n")
 }
 
 func (p *plan) writeSettings() error {

@@ -75,20 +75,20 @@ func (c *Cluster) Find(key message.PublicKey) (message.ReplicaID, bool) {
 	return 0, false
 }
 
-// Save writes the history to the epochs.toml beside the genesis, unless that file has all of it already. It returns the
+// Save writes the history to the file that genesis.EpochsFile names, unless that file has all of it already. It returns the
 // file's path. It fails if the file contradicts the history.
 func (c *Cluster) Save() (string, error) { return c.SaveIf(func() error { return nil }) }
 
 // SaveIf is like Save. If the file must be written, it first calls confirm, and fails if that does.
 func (c *Cluster) SaveIf(confirm func() error) (string, error) {
-	path := genesis.EpochsFile(c.GenesisFile)
-	if saved, err := c.isSaved(); saved || err != nil {
+	path := genesis.EpochsFile(c.GenesisFile, &c.Genesis)
+	if saved, err := c.isSaved(path); saved || err != nil {
 		return path, err
 	}
 	if err := confirm(); err != nil {
 		return path, err
 	}
-	if saved, err := c.isSaved(); saved || err != nil { // another process may have saved more meanwhile
+	if saved, err := c.isSaved(path); saved || err != nil { // another process may have saved more meanwhile
 		return path, err
 	}
 	text := fmt.Sprintf("# The changes of members up to epoch %d. Keep this file beside genesis.toml.\n"+
@@ -97,8 +97,7 @@ func (c *Cluster) SaveIf(confirm func() error) (string, error) {
 }
 
 // isSaved reports whether epochs.toml has the whole history.
-func (c *Cluster) isSaved() (bool, error) {
-	path := genesis.EpochsFile(c.GenesisFile)
+func (c *Cluster) isSaved(path string) (bool, error) {
 	saved, err := genesis.ReadEpochs(c.GenesisFile, &c.Genesis)
 	if err != nil {
 		return false, err

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -89,12 +86,6 @@ func (k *epochKeeper) keep(certs []message.EpochCert, executed message.Seq) erro
 		return nil
 	}
 	k.remind(reached.Epochs)
-	if other := reached.otherGenesis(); other != "" {
-		k.log.Warn("epochs.toml is not saved, because it would also apply to another cluster's genesis; "+
-			"move that to another directory, and run 'twothirds member list --save'", "genesis", other)
-		k.saved = epoch
-		return nil
-	}
 	path, err := reached.Save()
 	if readOnly(err) {
 		k.log.Info("epochs.toml is read-only; update it with 'twothirds member list --save'", "file", path, "epoch", epoch)
@@ -103,22 +94,6 @@ func (k *epochKeeper) keep(certs []message.EpochCert, executed message.Seq) erro
 	}
 	k.saved = epoch
 	return nil
-}
-
-// otherGenesis returns the path of another cluster's genesis that a new epochs.toml would make unusable, or "".
-func (c *Cluster) otherGenesis() string {
-	dir := filepath.Dir(c.GenesisFile)
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		if filepath.Ext(path) != ".toml" || configfile.CheckRegular(path) != nil {
-			continue
-		}
-		if other, err := ReadCluster(path); err == nil && other.Epochs.Cluster() != c.Epochs.Cluster() {
-			return path
-		}
-	}
-	return ""
 }
 
 // remind logs each member that has left since the last reminder. Only the operator knows which listed keys were its.

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/cert/certtest"
-	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -41,21 +40,4 @@ func TestExecutedEpochsAreSaved(t *testing.T) {
 	require.ErrorIs(t, keeper().keep(fork, 256), message.ErrCert)
 	require.ErrorIs(t, keeper().keep(fork, 512), message.ErrCert)
 	require.Equal(t, 2, saved())
-}
-
-// Every genesis in a directory is read with the same epochs.toml, and is useless with that of another cluster.
-func TestSavedEpochsSpareAnotherCluster(t *testing.T) {
-	dir, founders := t.TempDir(), certtest.New("bank", 1)
-	other := filepath.Join(dir, "shop.toml")
-	member := genesis.Member{Key: crypto.FormatPublic(founders.Genesis.Members[0].Key), Power: 1, Address: "127.0.0.1:7000"}
-	require.NoError(t, Write(other, genesis.File{Name: "shop", Interval: 128, Members: []genesis.Member{member}}))
-	cluster := Cluster{GenesisFile: filepath.Join(dir, "genesis.toml"), Genesis: founders.Genesis, Epochs: founders.Epochs}
-	var log strings.Builder
-	k := &epochKeeper{node: new(Node), log: slog.New(slog.NewTextHandler(&log, nil)), cluster: cluster}
-
-	require.NoError(t, k.keep(founders.Replace(128, 1).Epochs.Certs(), 128))
-
-	_, err := ReadCluster(other)
-	require.NoError(t, err)
-	require.Contains(t, log.String(), "shop.toml")
 }

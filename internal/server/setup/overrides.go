@@ -1,20 +1,23 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"maps"
-	"net"
 	"path/filepath"
 	"slices"
 	"sync"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -37,9 +40,31 @@ type overriddenMember struct {
 	Address configfile.Address `toml:"address"`
 }
 
-// OverridesFile returns the path of the addresses.toml beside the genesis.
+// OverridesFile returns the path of the addresses.toml beside the genesis. Clusters can share that file, because its
+// entries name keys. A cluster has a file of its own if that exists, or if the shared one is a neighbour's and invalid.
 func (c *Cluster) OverridesFile() string {
-	return filepath.Join(filepath.Dir(c.GenesisFile), "addresses.toml")
+	shared, own := genesis.Beside(c.GenesisFile, "addresses.toml")
+	if genesis.Exists(own) {
+		return own
+	}
+	if _, err := readOverrides(shared); err == nil {
+		return shared
+	}
+	text, _ := configfile.Open(shared, configfile.Small)
+	listed := func(key transport.Peer) bool {
+		return bytes.Contains(bytes.ToLower(text), []byte(crypto.FormatPublic(key)))
+	}
+	for key := range c.Members {
+		if listed(key) {
+			return shared
+		}
+	}
+	for _, other := range genesis.Neighbours(c.GenesisFile, &c.Genesis) {
+		if slices.ContainsFunc(other.Members, func(m message.Member) bool { return listed(m.Key) }) {
+			return own
+		}
+	}
+	return shared
 }
 
 // readOverrides reads an addresses.toml. A file that does not exist overrides nothing.
@@ -75,7 +100,7 @@ func readOverrides(path string) (map[transport.Peer]string, error) {
 // MemberAddress checks and normalizes an address at which a member is to be dialled.
 func MemberAddress(text string) (string, error) {
 	a, err := configfile.ParseAddress(text)
-	if err == nil && (a.Host() == "" || a.Port() == "0" || net.ParseIP(a.Host()).IsUnspecified()) {
+	if err == nil && (a.Host() == "" || addrbook.Check(string(a)) != nil) {
 		err = errors.New("expected the HOST:PORT at which the other members reach the replica")
 	}
 	if err != nil {
@@ -91,12 +116,16 @@ func (c *Cluster) AddressOf(key transport.Peer) string {
 
 // OverrideNotes returns a sentence for each override, so that an operator notices those that are outdated.
 func (c *Cluster) OverrideNotes() (notes []string) {
+	if len(c.Overrides) == 0 {
+		return nil
+	}
+	file := filepath.Base(c.OverridesFile())
 	for key, override := range c.Overrides {
 		id, _ := c.Find(key)
-		note := fmt.Sprintf("addresses.toml has replica %d at %+q", id, override)
+		note := fmt.Sprintf("%s has replica %d at %+q", file, id, override)
 		switch address, member := c.Members[key]; {
 		case !member:
-			note = fmt.Sprintf("addresses.toml lists key %s, which is not a member's in epoch %d.", crypto.FormatPublic(key), c.Epochs.Epoch())
+			note = fmt.Sprintf("%s lists key %s, which is not a member's in epoch %d. Another cluster may need it.", file, crypto.FormatPublic(key), c.Epochs.Epoch())
 		case address == override:
 			note += ", which is also its address without that entry."
 		default:
@@ -120,7 +149,7 @@ func (c *Cluster) ReloadOverrides() error {
 // Override returns a function for transport.Config.Override, which follows changes of addresses.toml and logs them. While
 // the file is invalid, the previous overrides stay. log may be nil.
 func (c *Cluster) Override(log *slog.Logger) func(transport.Peer) string {
-	w := &overrideWatcher{path: c.OverridesFile(), log: cmp.Or(log, slog.Default()), overrides: c.Overrides, readAt: clock.System().Now()}
+	w := &overrideWatcher{cluster: *c, log: cmp.Or(log, slog.Default()), overrides: c.Overrides, readAt: clock.System().Now()}
 	return w.lookup
 }
 
@@ -130,7 +159,7 @@ const overridesMaxAge = clock.Second
 // overrideWatcher caches an addresses.toml. It reads in the background, so that a hanging file system delays no link,
 // and only after a lookup, so that it need not be closed.
 type overrideWatcher struct {
-	path    string
+	cluster Cluster
 	log     *slog.Logger
 	failure string // the error that was logged last; only read uses it
 
@@ -151,11 +180,12 @@ func (w *overrideWatcher) lookup(key transport.Peer) string {
 }
 
 func (w *overrideWatcher) read() {
-	overrides, err := readOverrides(w.path)
+	path := w.cluster.OverridesFile()
+	overrides, err := readOverrides(path)
 	switch {
 	case err == nil && (w.failure != "" || !maps.Equal(overrides, w.overrides)):
 		w.failure = ""
-		w.log.Info("address overrides reloaded", "file", w.path, "overrides", len(overrides))
+		w.log.Info("address overrides reloaded", "file", path, "overrides", len(overrides))
 	case err != nil && err.Error() != w.failure:
 		w.failure = err.Error()
 		w.log.Error("cannot read the address overrides; keeping the previous ones", "err", err)
