@@ -55,8 +55,8 @@ func (t Testnet) Write(dir string) error {
 		OpBytes: t.OpBytes, Keep: t.KeepBytes, InitialData: t.InitialData,
 	}
 	for i, address := range t.Addresses {
-		if _, err := configfile.ParseAddress(address); err != nil { // a spare's is in no file
-			return fmt.Errorf("%w: the address %q of replica %d: %w", pbft.ErrConfig, address, i, err)
+		if _, err := setup.MemberAddress(address); err != nil {
+			return fmt.Errorf("%w: replica %d: %w", pbft.ErrConfig, i, err)
 		}
 		cluster.Listen = append(cluster.Listen, configfile.Address(address))
 		if len(t.Admin) > 0 {

@@ -58,6 +58,8 @@ func TestTestnetRefusals(t *testing.T) {
 		"too few admins":      {Addresses: four, Admin: addresses(7100, 3)},
 		"no port":             {Addresses: append(four[:3:3], "localhost")},
 		"an empty address":    {Addresses: append(four[:3:3], "")},
+		"a wildcard address":  {Addresses: append(four[:3:3], "0.0.0.0:7600")},
+		"port 0":              {Addresses: append(four[:3:3], "127.0.0.1:0")},
 		"an address twice":    {Addresses: append(four[:3:3], four[0])},
 		"a bad admin address": {Addresses: four, Admin: append(addresses(7100, 3), "nowhere")},
 		"a spare's address":   {Addresses: append(four[:4:4], "nowhere"), Spares: 1},

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
@@ -31,7 +33,7 @@ func disconnected(links map[transport.Peer]transport.Link, member transport.Peer
 	case !known:
 		return "the endpoint has no address for it"
 	case l.LastErr != nil:
-		return l.LastErr.Error()
+		return cmp.Or(addrbook.Blame(&l), l.LastErr).Error()
 	}
 	return "still connecting"
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -79,7 +80,7 @@ func (c *Client) Status() Status {
 	for i, m := range own.Members {
 		l := links[members.At(i).Key]
 		r := ReplicaStatus{
-			ID: members.At(i).ID, Connected: l.Connected, Wrong: cmp.Or(m.Wrong, l.LastErr), Usual: m.Usual,
+			ID: members.At(i).ID, Connected: l.Connected, Wrong: cmp.Or(m.Wrong, addrbook.Blame(&l), l.LastErr), Usual: m.Usual,
 			Counted: m.Counted, Unasked: m.Unasked, Malformed: m.Malformed, Disagreed: m.Disagreed,
 		}
 		s.Replicas = append(s.Replicas, r)

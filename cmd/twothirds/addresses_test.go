@@ -7,11 +7,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds"
+	"github.com/twothirds-bft/twothirds/client"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 	"github.com/twothirds-bft/twothirds/internal/lab/harness"
@@ -75,4 +78,34 @@ func TestAllProgramsUseOverrides(t *testing.T) {
 
 	p.stop("replica1")
 	p.await("replica0", fmt.Sprintf(`no connection to a peer" replica=0 peer=1 addr=%s overrides=%s hint=`, at(11), at(15)))
+}
+
+// A stored genesis with such an address still opens. Each program names the address, and does not blame the member.
+func TestWildcardAddressIsNamed(t *testing.T) {
+	longtest.Slow(t)
+	base, err := freePorts(9)
+	require.NoError(t, err)
+	p := &processes{t: t, running: make(map[string]*harness.Process)}
+	p.cluster.exe, err = os.Executable()
+	require.NoError(t, err)
+	p.cluster.conf = testnetConfig{
+		replicas: 4, out: filepath.Join(t.TempDir(), "net"), host: "127.0.0.1", port: base, adminPort: base + 4, redisPort: base + 8, interval: 16,
+	}
+	require.NoError(t, p.cluster.conf.write())
+	t.Chdir(p.cluster.conf.out)
+	wildcard := string(address("0.0.0.0", base+1))
+	edit(t, "genesis.toml", string(address("127.0.0.1", base+1)), wildcard)
+	named := "the address " + wildcard + " is only for listening"
+
+	says(t, 0, "node --config replica0/node.toml --check", "replica 1: "+named)
+
+	c, err := twothirds.Dial("genesis.toml", client.Config{})
+	require.NoError(t, err)
+	defer c.Close()
+	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(c.Status().Replicas[1].Wrong), named) }, time.Minute, 10*time.Millisecond)
+
+	p.node(0, "")
+	p.await("replica0", named)
+	out, errs, _ := program(t, "status")
+	require.Contains(t, out+errs, named)
 }

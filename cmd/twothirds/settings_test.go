@@ -114,6 +114,7 @@ func TestTestnetForSeparateHosts(t *testing.T) {
 	}
 	for flags, want := range map[string]string{
 		"--hosts a,b,c": "at least 4", "--hosts=": "at least 4", "--hosts a,b,c,d:1": "without a port",
+		"--host 0.0.0.0": "that others can dial", "--hosts a,b,c,::": "that others can dial",
 		"--hosts a,b,c,d --replicas 7": "4 hosts for 7 replicas", "--hosts a,b,c,d --host e": "none of the others",
 	} {
 		_, errs, code := program(t, append([]string{"testnet", "--out", dir + "2"}, strings.Fields(flags)...)...)

@@ -178,8 +178,8 @@ func (c *testnetConfig) place(t *setup.Testnet) error {
 	sharing, most := make(map[string]int), 0
 	for _, host := range hosts {
 		host = strings.Trim(host, "[]") // an IPv6 address may be in brackets
-		if _, err := configfile.ParseAddress(string(address(host, c.port))); err != nil || host == "" {
-			return &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%s %q: expected a host name or an IP address, without a port", flag, host)}
+		if _, err := setup.MemberAddress(string(address(host, c.port))); err != nil {
+			return &cli.ExitError{Code: cli.ExitUsage, Text: fmt.Sprintf("%s %q: expected a host name or an IP address that others can dial, without a port", flag, host)}
 		}
 		i := sharing[strings.ToLower(host)]
 		sharing[strings.ToLower(host)], most = i+1, max(most, i+1)

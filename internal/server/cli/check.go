@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
 	"github.com/twothirds-bft/twothirds/internal/base/quote"
@@ -47,6 +48,11 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 	f.Add("members", "%s", Tolerance(members))
 	for _, m := range members.List() {
 		f.Add(fmt.Sprintf("replica %d", m.ID), "%s, key %s, power %d", c.AddressOf(m.Key), crypto.FormatPublic(m.Key), m.Power)
+	}
+	for _, m := range members.List() {
+		if err := addrbook.Check(c.AddressOf(m.Key)); err != nil {
+			f.Add("warning", "replica %d: %v", m.ID, err)
+		}
 	}
 	for _, note := range c.OverrideNotes() {
 		f.Add("override", "%s", note)

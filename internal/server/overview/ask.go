@@ -3,11 +3,13 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -136,7 +138,8 @@ func (a *asker) awaited() map[transport.Peer]bool {
 	for key := range a.replicas {
 		o := a.of(key)
 		link, _ := a.links.Link(key)
-		o.Connected, o.LinkErr = link.Connected, link.LastErr
+		o.Connected = link.Connected
+		o.LinkErr = cmp.Or(addrbook.Blame(&link), link.LastErr)
 		_, member := a.cluster.Members[key]
 		failed := !o.Connected && o.LinkErr != nil
 		if (member || o.KnowsEpochs) && o.Health == nil && !failed && !a.late[key] {

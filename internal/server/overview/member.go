@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
 	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/internal/version"
@@ -203,6 +204,8 @@ func (j *judge) linkFailure(err error) (State, string) {
 	_, unresolved := errors.AsType[*net.DNSError](err)
 	reason, _ := errors.AsType[transport.Reason](err)
 	switch {
+	case errors.Is(err, addrbook.ErrUndialable):
+		return stateUnreachable, err.Error()
 	case errors.Is(err, transport.ReasonNotAdmitted):
 		return stateRefused, "it accepts only the clients in its client_keys; pass one with --client-key"
 	case errors.Is(err, transport.ReasonClientsFull), errors.Is(err, transport.ReasonEvicted):

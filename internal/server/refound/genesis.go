@@ -10,6 +10,7 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -95,12 +96,12 @@ func (p *plan) editMembers(members []message.Member) ([]message.Member, error) {
 
 func checkAddresses(members []message.Member) error {
 	for i, m := range members {
-		address, err := configfile.ParseAddress(m.Address)
+		address, err := setup.MemberAddress(m.Address)
 		taken := slices.ContainsFunc(members[:i], func(other message.Member) bool {
-			return genesis.SameAddress(address, configfile.Address(other.Address))
+			return genesis.SameAddress(configfile.Address(address), configfile.Address(other.Address))
 		})
-		if err != nil || address.Host() == "" || taken {
-			return fmt.Errorf("the address %q of member %d is invalid, or also another member's; set addresses with --replace ID=KEY@ADDRESS", m.Address, m.ID)
+		if err != nil || taken {
+			return fmt.Errorf("the address %q of member %d cannot be dialled, or is also another member's; set addresses with --replace ID=KEY@ADDRESS", m.Address, m.ID)
 		}
 	}
 	return nil

@@ -131,6 +131,14 @@ func (h *home) refuses(c *backuptest.Chain, o refound.Options, why string) {
 	require.Equal(h, before, h.files())
 }
 
+func TestNewGenesisHasNoWildcardAddress(t *testing.T) {
+	h := lostHome(t, "self = 0")
+	h.write("genesis.toml", strings.Replace(h.files()["genesis.toml"], "127.0.0.1:7001", "0.0.0.0:7001", 1))
+
+	h.refuses(changed, refound.Options{}, "--replace ID=KEY@ADDRESS")
+	h.restores(changed, refound.Options{Replace: []message.Member{{ID: 1, Key: founders.Genesis.Members[1].Key, Address: "127.0.0.1:7001"}}})
+}
+
 func TestAllOrganizationsWriteTheSameGenesis(t *testing.T) {
 	key := strangers.At(1).Key
 	o := refound.Options{Replace: []message.Member{{ID: 2, Key: key}}}

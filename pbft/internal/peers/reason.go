@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/twothirds-bft/twothirds/crypto"
+	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -22,6 +23,9 @@ func (e *linkError) Unwrap() error { return e.cause }
 func (s *Set) reason(x *transport.Link) error {
 	if x.LastErr == nil {
 		return &linkError{text: "no answer yet"}
+	}
+	if err := addrbook.Blame(x); err != nil {
+		return &linkError{text: err.Error(), cause: x.LastErr}
 	}
 	return &linkError{text: s.explain(x.LastErr), cause: x.LastErr}
 }
