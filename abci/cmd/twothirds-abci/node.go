@@ -21,7 +21,6 @@ import (
 	"github.com/twothirds-bft/twothirds/abci/internal/home"
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
-	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
@@ -147,11 +146,14 @@ func (n *nodeFlags) readFiles() (*twothirds.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var says setup.NodeFile
-	if _, err := setup.ReadSettings(n.file, &says); err != nil {
-		return nil, err
+	var says struct {
+		Format string `toml:"log_format"`
+		Level  string `toml:"log_level"`
 	}
-	n.logging.Merge(&says.LogFormat, &says.LogLevel)
+	if err := home.ReadTOML(n.file, &says); err != nil {
+		return nil, fmt.Errorf("%s: %w", n.file, err)
+	}
+	n.logging.Merge(&says.Format, &says.Level)
 	if files.Key == nil {
 		return nil, fmt.Errorf("%s names no key file; set key, or pass a signer to abci.Run in a program of your own", n.file)
 	}

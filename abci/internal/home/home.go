@@ -14,10 +14,11 @@ import (
 	"github.com/cometbft/cometbft/crypto/ed25519"
 	cmtjson "github.com/cometbft/cometbft/libs/json"
 	"github.com/pelletier/go-toml/v2"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/twothirds-bft/twothirds/abci/internal/chain"
 	"github.com/twothirds-bft/twothirds/crypto"
-	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 )
 
 // ReadGenesis reads a genesis.json. It refuses a chain that cannot run on the adapter, as far as that file and the
@@ -43,14 +44,19 @@ func ReadGenesis(file string) (*chain.Genesis, error) {
 	return genesis, checkMempool(filepath.Join(filepath.Dir(file), "config.toml"))
 }
 
+// ReadTOML decodes those keys of the operator's own file for which a struct has fields.
+func ReadTOML(file string, into any) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	return toml.NewDecoder(transform.NewReader(bytes.NewReader(text), unicode.BOMOverride(transform.Nop))).Decode(into)
+}
+
 // checkMempool refuses an application that expects InsertTx and ReapTxs. ABCI has no call that would tell.
 func checkMempool(file string) error {
 	var config struct{ Mempool struct{ Type string } }
-	text, err := configfile.Open(file, configfile.Small)
-	if err == nil {
-		err = toml.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &config)
-	}
-	switch {
+	switch err := ReadTOML(file, &config); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return fmt.Errorf("read the type of the mempool from %s: %w; correct that file, or move genesis.json to another directory", file, err)
