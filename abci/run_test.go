@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -105,4 +106,16 @@ func TestRun(t *testing.T) {
 			require.NoError(t, r.stop())
 		}
 	}
+}
+
+func TestDeletedJournalIsAProblem(t *testing.T) {
+	net, dir := newNet(t, 4), t.TempDir()
+	r := start(t, net, 0, abci.Config{Application: kvstore.NewInMemoryApplication(), Dir: dir})
+	require.NotNil(t, r.Node, r.err)
+	require.NoError(t, r.Replica().Health().Files)
+
+	require.NoError(t, os.Rename(filepath.Join(dir, "journal"), filepath.Join(dir, "away")))
+
+	require.Eventually(t, func() bool { return r.Replica().Health().Files != nil }, time.Minute, 10*time.Millisecond)
+	require.NoError(t, r.stop())
 }

@@ -65,6 +65,8 @@ func (cfg *Config) checks() (live, ready []Check) {
 			// cannot see other machines' firewalls or DNS caches. Behind a NAT, override the address in the replica's
 			// `addresses.toml`, or exclude the check.
 			cfg.check("own_address", cfg.starting, func(h pbft.Health) error { return h.Reachable }),
+			// The replica has the [problem](#problems) `deleted`.
+			cfg.check("own_files", cfg.starting, func(h pbft.Health) error { return h.Files }),
 		}
 	}
 	ready = slices.Concat(live, ready)

@@ -17,6 +17,9 @@ import (
 // An Application without further methods is volatile: it starts empty, and the replica executes the whole log before it
 // votes. Start fails if it has kept a state (spec X7). A Snapshotter starts from a snapshot instead, and a Durable
 // application from its own storage.
+//
+// If an application has a method MissingFile() string, another goroutine calls it every second. A path that it returns is
+// reported as the problem "deleted".
 type Application interface {
 	// Execute applies the operations of one decided block in order and returns one result for each. Duplicates and
 	// operations of expired sessions have been removed. A result that is longer than the queue to a client

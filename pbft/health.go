@@ -13,6 +13,7 @@ type Health struct {
 	NonLearner error // it is not a learner with voting power, which counts as a failed member
 	Voting     error // it has no vote, or votes fully, which takes up to a term after a crash or a state transfer, and needs the others' Config.Again
 	Reachable  error // its own address has led to it, if its transport has a method like tcp.Endpoint.Reachable
+	Files      error // no file of its log or its state has been deleted or replaced
 }
 
 // Health runs the health checks. It is cheap, and never waits for the protocol, the disk or the application.

@@ -29,6 +29,11 @@ func (r *Replica) cleanUp() {
 	if sound { // no client is told anything any more, so these are the last results (spec X9)
 		err = errors.Join(err, r.store.Flush())
 	}
+	if path, newest := r.missingSegment(); newest {
+		r.lostLog = true
+		r.closeErr = errors.Join(fmt.Errorf("pbft: %s was deleted or replaced while the replica ran, so it must not vote with what is there now; see %s", path, deletedRunbook), r.closeErr)
+		log.Error("the replica has stopped without its log", "err", r.closeErr)
+	}
 	if err = errors.Join(err, r.cfg.Log.Close()); err != nil {
 		log.Warn("closing", "err", err)
 	}
@@ -47,9 +52,10 @@ func keepsState(reason error) bool {
 }
 
 // Close stops the replica and waits until its goroutines have ended and the log is closed. It returns the error that
-// had stopped the replica before, or nil. All that was acknowledged is in the log by then. If the log is compacted,
-// Close reads the newest snapshot, and writes a new one if none is whole. That takes time in proportion to the state,
-// and Close returns an error if it fails. A primary first hands over to the next one, for at most 2 seconds (spec V8).
+// had stopped the replica before, or nil. All that was acknowledged is in the log by then, and Close fails if the log
+// has been deleted or replaced. If the log is compacted, Close reads the newest snapshot, and writes a new one if none is
+// whole. That takes time in proportion to the state, and Close returns an error if it fails. A primary first hands over
+// to the next one, for at most 2 seconds (spec V8).
 //
 // Close waits at most 10 seconds for a call of the application, which may be waiting for the caller of Close. The error
 // then matches ErrApplication, and that call still runs and uses what it uses. If the application itself calls Close,
@@ -64,6 +70,8 @@ func (r *Replica) Close() error {
 	<-r.gone
 	switch err := r.Err(); {
 	case errors.Is(err, ErrClosed):
+		return r.closeErr
+	case r.lostLog && (errors.Is(err, ErrStateFetched) || errors.Is(err, ErrStartAgain)): // the caller would start it with an older copy
 		return r.closeErr
 	case r.closeErr != nil:
 		return errors.Join(err, r.closeErr)

@@ -14,6 +14,9 @@ func (s extended) FreeBytes() (free int64, known bool) { return s.db.FreeBytes()
 // UsedBytes is statedb.DB.UsedBytes.
 func (s extended) UsedBytes() int64 { return s.db.UsedBytes() }
 
+// Missing is statedb.DB.Missing.
+func (s extended) Missing() string { return s.db.Missing() }
+
 // CanDefer implements extension.Deferrer.
 func (s extended) CanDefer() bool { return s.db.CanDefer() }
 

@@ -59,6 +59,14 @@ groups:
           summary: 'Replica {{ $labels.replica_id }} of {{ $labels.job }} has a problem ({{ $labels.kind }}); its /status has the details.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/status.md#problems
 
+      - alert: TwothirdsFilesDeleted
+        expr: twothirds_problem{kind="deleted"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Files of replica {{ $labels.replica_id }} of {{ $labels.job }} have been deleted or replaced. Do not stop it.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/recovery.md#files-are-deleted-under-a-running-replica
+
       - alert: TwothirdsSignerFailing
         expr: twothirds_signer_failing == 1
         for: 1m

@@ -687,7 +687,18 @@ tests:
         values: 0x11
       - series: 'twothirds_problem{job="twothirds", replica_id="1", kind="clock", instance="r1"}'
         values: 0 0 0 1 0x7
+      - series: 'twothirds_problem{job="twothirds", replica_id="1", kind="deleted", instance="r1"}'
+        values: 0x4 1 0x5
     alert_rule_test:
+      - alertname: TwothirdsFilesDeleted
+        eval_time: 4m
+      - alertname: TwothirdsFilesDeleted
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", replica_id: "1", kind: "deleted", instance: "r1", severity: "critical"}
+            exp_annotations:
+              summary: "Files of replica 1 of twothirds have been deleted or replaced. Do not stop it."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/recovery.md#files-are-deleted-under-a-running-replica
       - alertname: TwothirdsProblem
         eval_time: 2m
       - alertname: TwothirdsProblem

@@ -38,7 +38,7 @@ func (discardFile) SyncData() error                        { return nil }
 func TestSyncOfAStateAllocatesNothing(t *testing.T) {
 	log, err := Create(dirName, Options{FS: newMemFS()})
 	require.NoError(t, err)
-	log.file = discardFile{log.file}
+	log.file.File = discardFile{log.file.File}
 	state := []storage.Record{{Slot: 1, Data: make([]byte, 100)}}
 	require.Zero(t, testing.AllocsPerRun(20, func() {
 		if log.Write(state) != nil || log.Sync() != nil {

@@ -85,7 +85,13 @@
 // in the sector where the next begins). A sync that returns success has worked. Checksums detect accidents, not
 // attackers with access to the disk. A record that was torn at a place chosen by its author may still match its
 // checksum, so data from other parties must be checked by its digest when it is read back. The log does not notice if
-// the directory is replaced by an older copy, or if the newest segment is missing: see spec R4.
+// the directory is replaced by an older copy while it is closed, or if the newest segment is missing then: see spec R4.
+//
+// # Deleted files
+//
+// [Log.Missing] finds segments that are deleted or replaced while the log is open. If the active segment is among them,
+// the open file is the last copy of the states, and the directory may belong to another log. The log then creates and
+// removes no segment. It goes on in that file, and breaks when the file has 16 times SegmentBytes, or 2 GB.
 //
 // # A full disk
 //

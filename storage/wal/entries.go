@@ -99,7 +99,7 @@ func (l *Log) readSegment(locations []location, c selection, emit func(index uin
 		}
 		return nil
 	}
-	f, err := l.opts.FS.Open(fileName(l.dir, locations[0].number, suffix))
+	f, err := l.openForReading(locations[0].segment)
 	if err != nil {
 		return err
 	}

@@ -177,7 +177,7 @@ func (l *lifetime) requireAcknowledged(t *testing.T, call string) {
 }
 
 // Whichever call of the file system fails, the method that made it returns the error, and nothing that was acknowledged
-// is lost (spec R3). The exceptions are calls that only look for a shortcut.
+// is lost (spec R3). The exceptions are calls that only look for a shortcut, or for a deleted segment.
 func TestEveryFailureIsReported(t *testing.T) {
 	var unreported []string
 	failEachCall(t, func(f *fault) {
@@ -199,12 +199,20 @@ func TestEveryFailureIsReported(t *testing.T) {
 		l.requireAcknowledged(t, f.call)
 	})
 	require.Equal(t, []string{
-		"Create: list log", // a directory that cannot be listed is created
-		"Write more than a segment: open 0000000000000001.wal", "WriteJoined: open 0000000000000002.wal", // they stay in the page cache
+		"Create: list log",                  // a directory that cannot be listed is created
+		"Create: open 0000000000000001.wal", // a segment that cannot be opened is not known to be deleted
+		"Write: open 0000000000000001.wal", "Write: open 0000000000000002.wal",
+		"Write more than a segment: open 0000000000000002.wal", "Write more than a segment: open 0000000000000003.wal",
+		"Write more than a segment: open 0000000000000001.wal", // it stays in the page cache
+		"WriteJoined: open 0000000000000003.wal", "WriteJoined: open 0000000000000004.wal",
+		"WriteJoined: open 0000000000000002.wal", // likewise
+		"Truncate: open 0000000000000004.wal",
 		"replace a file: list files",
 		"replace a file: list log",
 		"OpenWritable: list files",
-		"RemoveFile: open b", // a file that cannot be opened is freed in one step
+		"RemoveFile: open b",                                                                                    // a file that cannot be opened is freed in one step
+		"Open: open 0000000000000002.wal", "Open: open 0000000000000003.wal", "Open: open 0000000000000004.wal", // as in Create
+		"Open: open 0000000000000005.wal",
 	}, unreported)
 }
 
@@ -245,10 +253,16 @@ func TestSkipSegmentThatCannotBeOpened(t *testing.T) {
 	lost := requireSkips(t, onOpen(2, func(op, string) error { return syscall.EIO }), 120)
 	require.Equal(t, entriesIn(t, d[SegmentName(2)], 0, endUnknown), lost)
 
+	var failed []bool
 	failEachCall(t, func(f *fault) {
-		_, err := Open(dirName, skipping(onOpen(uint64(len(d)), f.hook)))
-		require.Equal(t, f.call != "", errors.Is(err, syscall.EIO), err)
+		log, err := Open(dirName, skipping(onOpen(uint64(len(d)), f.hook)))
+		failed = append(failed, errors.Is(err, syscall.EIO))
+		if err == nil {
+			require.Empty(t, log.Damage())
+			require.EqualValues(t, 120, log.Last())
+		}
 	})
+	require.Equal(t, []bool{true, false, true, true, false}, failed, "the second call only notes which file it is, and the last run has no fault")
 }
 
 // Zeros are written ahead only for speed, so a disk that has no space for them does not break the log.

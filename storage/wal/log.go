@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twothirds-bft/twothirds/internal/base/presence"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -18,6 +19,8 @@ const (
 	zeroBytes    = 256 << 10 // zeros written ahead at a time
 	zeroBelow    = 64 << 10  // larger writes gain too little from zeros
 	zeroAfter    = 4         // consecutive small writes before zeroing begins; between large writes, zeros would be wasted
+
+	displacedSegments = 16 // a deleted active segment may grow to this many times SegmentBytes; then the log breaks
 )
 
 // Log is a storage.Log in a directory. Get one from [Create] or [Open].
@@ -27,10 +30,10 @@ type Log struct {
 	id   uint64 // random, from Create
 	lock io.Closer
 
-	skipped []error // damage that Open skipped
+	skipped []error      // damage that Open skipped
+	present presence.Set // the segments
 
 	// Used by the writer only.
-	file     File  // the active segment
 	synced   int64 // the file is durable up to here
 	zeroed   int64 // zeros are written up to here
 	small    int   // number of consecutive small writes so far
@@ -40,10 +43,11 @@ type Log struct {
 
 	// Shared with readers. Only the writer changes these fields, and holds mu while it does; it reads them without mu.
 	mu       sync.RWMutex
-	segments []*segment // oldest first; the last is active
-	head     int64      // where the active segment's records begin
-	flushed  int64      // the active segment is written to its file up to here
-	buf      []byte     // the records after flushed
+	segments []*segment  // oldest first; the last is active
+	file     *sharedFile // the active segment
+	head     int64       // where the active segment's records begin
+	flushed  int64       // the active segment is written to its file up to here
+	buf      []byte      // the records after flushed
 	states   [256][]byte
 	closed   bool
 
@@ -234,8 +238,16 @@ func (l *Log) zeroAhead() error {
 	return nil
 }
 
-// roll makes the active segment durable and then creates the next one. See the package documentation.
+// roll makes the active segment durable and then creates the next one. If the directory has lost the active segment,
+// that grows instead. See the package documentation.
 func (l *Log) roll() error {
+	if l.displaced() {
+		l.limit = l.end() + l.opts.SegmentBytes
+		if l.limit > min(displacedSegments*l.opts.SegmentBytes, 2*segmentBytesMax) {
+			return fmt.Errorf("%s has been deleted or replaced, and cannot grow any further", l.activePath())
+		}
+		return l.flush()
+	}
 	if err := l.sync(); err != nil {
 		return err
 	}
@@ -255,14 +267,16 @@ func (l *Log) Truncate(before uint64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	for oldest := l.segments[0]; l.removable(oldest, before); oldest = l.segments[0] {
+	for oldest := l.segments[0]; l.removable(oldest, before) && !l.displaced(); oldest = l.segments[0] {
 		if err := l.sync(); err != nil {
 			return l.fail(err)
 		}
 		l.mu.Lock()
 		l.segments = slices.Delete(l.segments, 0, 1)
 		l.mu.Unlock()
-		if err := l.opts.FS.Remove(fileName(l.dir, oldest.number, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		name := fileName(l.dir, oldest.number, suffix)
+		l.present.Forget(name)
+		if err := l.opts.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return l.fail(err)
 		}
 		if err := syncDir(l.opts.FS, l.dir); err != nil {
@@ -287,6 +301,7 @@ func (l *Log) Close() error {
 		err = l.writeMark()
 	}
 	l.closeFiles()
+	l.present.Clear()
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()

@@ -238,6 +238,12 @@ func TestReadsNoMoreThanWanted(t *testing.T) {
 	found, err := log.Heads(1, 10, 50)
 	require.NoError(t, err)
 	require.Len(t, found, 20)
+	require.Zero(t, fs.opened, "the active segment is open already")
+	require.NoError(t, log.roll())
+	fs.opened, fs.bytes = 0, 0
+	found, err = log.Heads(1, 10, 50)
+	require.NoError(t, err)
+	require.Len(t, found, 20)
 	require.Equal(t, 1, fs.opened)
 	require.Less(t, fs.bytes, 2000)
 	fs.bytes = 0

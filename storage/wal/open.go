@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/internal/base/presence"
 	"github.com/twothirds-bft/twothirds/storage"
 )
 
@@ -52,7 +53,11 @@ func openLocked(dir string, opts Options, start func(*Log, []uint64) error) (*Lo
 	if err != nil {
 		return nil, err
 	}
+	if opts.FS == OS {
+		dir = presence.Pin(dir)
+	}
 	l := &Log{dir: dir, opts: opts, lock: lock, files: files{failed: make(map[string]error), closing: make(chan struct{})}}
+	l.present.Stat = l.stat
 	numbers, err := listSegments(opts.FS, dir)
 	if err == nil {
 		err = start(l, numbers)

@@ -61,6 +61,7 @@ func (l *Log) skip(d *damage) error {
 func (l *Log) replay(p segmentInfo) (*walk, error) {
 	seg := &segment{number: p.number, key: newKey(l.id, p.number)}
 	l.segments = append(l.segments, seg)
+	l.present.Add(fileName(l.dir, p.number, suffix))
 	if p.reason == reasonIrregular { // it is listed only so that Truncate removes it
 		return nil, nil
 	}

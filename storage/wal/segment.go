@@ -86,9 +86,11 @@ func (l *Log) createSegment(number uint64, previous int64) error {
 		_ = l.opts.FS.Remove(temp) // it uses space that may be needed
 		return err
 	}
-	l.file, l.synced, l.zeroed = f, int64(len(head)), int64(len(head))
+	l.present.Add(name)
+	l.synced, l.zeroed = int64(len(head)), int64(len(head))
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.file = &sharedFile{File: f}
 	if len(l.segments) > 0 && l.active().number+1 == number {
 		l.active().length = previous
 	}

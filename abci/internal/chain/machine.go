@@ -131,6 +131,9 @@ func (m *Machine) Application() pbft.Application {
 	return m
 }
 
+// MissingFile lets the replica report a journal that has been deleted or replaced.
+func (m *Machine) MissingFile() string { return m.cfg.Journal.Missing() }
+
 // Cluster returns the id of the cluster.
 func (m *Machine) Cluster() message.Digest { return m.cluster }
 

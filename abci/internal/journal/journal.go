@@ -17,6 +17,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/storage"
+	"github.com/twothirds-bft/twothirds/storage/wal"
 )
 
 // ErrNoHeight says that the journal does not have a height.
@@ -89,6 +90,17 @@ func (j *Journal) Reset() error {
 		j.logs = logs
 		return nil
 	})
+}
+
+// Missing returns the path of a file of the journal that has been deleted or replaced, or "".
+func (j *Journal) Missing() (path string) {
+	logs := j.current()
+	for _, log := range []Log{logs.Heights, logs.Blocks} {
+		if onDisk, ok := log.(*wal.Log); ok && path == "" {
+			path, _ = onDisk.Missing()
+		}
+	}
+	return path
 }
 
 // Range returns the first and the last height of the journal, or zeros if it has none.

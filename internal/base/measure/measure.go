@@ -93,6 +93,7 @@ func (r *Replica) MemberWaste(id message.ReplicaID) *atomic.Int64 {
 type State interface {
 	FreeBytes() (free int64, known bool)
 	UsedBytes() int64
+	Missing() (path string) // of a file that has been deleted or replaced, or ""
 	Lookups() (hits, misses uint64)
 	CompactionBacklog() (bytes uint64, known bool)
 }

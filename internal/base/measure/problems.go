@@ -57,6 +57,9 @@ const (
 	// A write to standard error has not returned for 3 s, or log lines were dropped.
 	// [Check the program that collects the log](monitoring.md#nobody-reads-the-log).
 	ProblemLogging
+	// A file of the log or the state has been deleted or replaced. **Do not stop the replica,** which may have the last
+	// copy. [Save what it has](recovery.md#files-are-deleted-under-a-running-replica).
+	ProblemDeleted
 	ProblemKinds
 )
 
@@ -77,6 +80,7 @@ var problemKinds = [ProblemKinds]struct{ name, summary string }{
 	ProblemOverride:    {"override", "it has upgrade_without_others set although no upgrade waits, so remove that setting and restart it"},
 	ProblemCompaction:  {"compaction", "its log has outgrown keep and cannot be compacted, so its disk will fill up"},
 	ProblemLogging:     {"logging", "its standard error is not read in time, so log lines are delayed or dropped"},
+	ProblemDeleted:     {"deleted", "files of its log or state have been deleted or replaced, and it may have the last copy, so see docs/recovery.md before you stop it"},
 }
 
 // String returns the name of the kind.

@@ -62,6 +62,7 @@ var kinds = []kind{
 	{name: "delete-segment", do: each(damageSegment(remove)), weight: 2, on: few, n: 9999, sequels: afterDamage},
 	{name: "corrupt-segment", do: each(damageSegment(corrupt)), weight: 4, on: few, n: 9999, sequels: afterDamage},
 	{name: "delete-newest-segment", do: each(damageNewestSegment(remove)), weight: 1, on: one},
+	{name: "delete-open-segment", do: each(deleteOpenSegment), weight: 1, on: one},
 	{name: "corrupt-newest-segment", do: each(damageNewestSegment(corrupt)), weight: 1, on: one, n: 9999},
 	{name: "back-up", do: backUp, weight: 4, sequels: afterBackup},
 	{name: "stale-snapshots", do: each(staleSnapshots), weight: 1, needs: hasSnapshots, on: some},

@@ -264,6 +264,7 @@ func (c *cluster) await(limit time.Duration, done func() bool) bool {
 		for _, n := range c.nodes {
 			c.checkBlame(n.running())
 			c.checkPauses(n.running())
+			c.checkAlarm(n.running())
 		}
 		waited := time.Since(began)
 		switch {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/twothirds-bft/twothirds/adversary/disk"
+	"github.com/twothirds-bft/twothirds/internal/store/recovery"
 )
 
 // damage harms one file. The choice selects the place and the manner.
@@ -52,6 +54,7 @@ func damageSnapshots(harm damage) func(*node, action) bool {
 		for _, path := range paths {
 			n.cluster.logf("%v: damage to %s", n, path)
 			harm(n.disk, path, a.N/4)
+			n.noteDeleted(path)
 		}
 		return true
 	}
@@ -67,8 +70,39 @@ func damageSegment(harm damage) func(*node, action) bool {
 		path := paths[a.N/5%(len(paths)-1)]
 		n.cluster.logf("%v: damage to %s of %s", n, path, paths[len(paths)-1])
 		harm(n.disk, path, a.N)
+		n.noteDeleted(path)
 		return true
 	}
+}
+
+// noteDeleted allows a running replica an alarm, if a file that it does not replace by itself is gone.
+func (n *node) noteDeleted(path string) {
+	needed := filepath.Dir(path) == logDir || filepath.Base(path) == recovery.OriginFile
+	if p := n.running(); p != nil && needed && !slices.Contains(n.paths(filepath.Dir(path)), path) {
+		p.robbed = true
+	}
+}
+
+// deleteOpenSegment deletes the newest segment under a running replica, which must notice that and go on. The operator
+// then kills it, so that it loses its votes.
+func deleteOpenSegment(n *node, _ action) bool {
+	c, p := n.cluster, n.running()
+	if p == nil || p.over() || n.amnesic || !n.afford((*node).loseVotes) {
+		return false
+	}
+	paths := n.segments()
+	p.robbed = true
+	n.disk.Delete(paths[len(paths)-1])
+	c.work(opPlain, 2)
+	c.pass(1500 * time.Millisecond)
+	if n.running() != p || p.over() {
+		return true
+	}
+	if p.replica.Health().Files == nil {
+		c.fail("missed alarm", "%v has not noticed that its log was deleted", n)
+	}
+	p.kill()
+	return true
 }
 
 // damageNewestSegment stops a replica and damages the segment that has its newest votes.
@@ -108,6 +142,7 @@ func staleSnapshots(n *node, _ action) bool {
 	for _, path := range current {
 		if n.backup.files[path] == nil {
 			n.disk.Delete(path)
+			n.noteDeleted(path)
 		}
 	}
 	for path, content := range n.backup.files {

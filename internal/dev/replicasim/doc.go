@@ -42,6 +42,7 @@
 //   - A deadline runs early, twice, after it was canceled, or never, although a Byzantine member reports false times. A
 //     failed migration leaves a write behind. Without a faulty member, an operation that has waited through an outage
 //     overtakes a deadline. In edition 3, a client sees a time from before the first operation that has asked for it.
+//   - A replica does not notice that its newest segment was deleted, or reports a deleted file although none was.
 //   - A replica that has just started claims blocks that its log lacks.
 //   - After the faults have ended, the cluster does not answer, the replicas do not reach the same state, or a replica
 //     with a compacted log does not get a whole snapshot again.

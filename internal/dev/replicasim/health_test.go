@@ -37,6 +37,13 @@ func (c *cluster) checkProblems() {
 	}
 }
 
+// checkAlarm checks that a replica reports no deleted file unless one was deleted.
+func (c *cluster) checkAlarm(p *process) {
+	if p != nil && p.replica != nil && !p.robbed && !p.over() && p.replica.Health().Files != nil {
+		c.fail("false alarm", "%v reports %+v", p.node, p.replica.Status().Problems)
+	}
+}
+
 // isolateEvery is the number of seeds for each one in which a replica is cut off. The outcome hardly depends on the
 // schedule.
 const isolateEvery = 8

@@ -144,6 +144,7 @@ func (n *node) adviseOnLostVotes(err error) bool {
 	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrNotExist), errors.Is(err, pbft.ErrNotBootstrapped):
 		n.replaceDisk()
 		n.learn = true
+	case strings.Contains(err.Error(), "deleted or replaced"): // the next start shows what is left
 	case is[*core.ForgottenError](err):
 		n.learn, n.database = true, &database{}
 	case errors.Is(err, pbft.ErrHasVotes):

@@ -23,6 +23,7 @@ type process struct {
 	replica *pbft.Replica // nil until Start has returned
 	again   uint64        // its Config.Again
 	faults  int           // number of disk faults before the start
+	robbed  bool          // a file that it may need has been deleted while it ran
 	dead    atomic.Bool
 	killed  chan struct{} // closed when dead is set
 	ended   chan struct{} // closed when the replica has stopped

@@ -27,7 +27,11 @@ func (s *Store) appendFirst(recs []storage.Record) []storage.Record {
 func (s *Store) RemoveOldest(before message.Seq) (freed uint64, err error) {
 	defer s.measure()
 	if parts := s.Parts(); len(parts) > 1 && parts[0].Last+1 < uint64(before) {
-		return parts[0].Bytes, durability(s.log.Truncate(parts[0].Last + 1))
+		err = s.log.Truncate(parts[0].Last + 1)
+		if len(s.Parts()) < len(parts) { // a log may keep entries, as package wal does if its directory is lost
+			freed = parts[0].Bytes
+		}
+		return freed, durability(err)
 	}
 	return 0, durability(s.log.Truncate(uint64(before)))
 }

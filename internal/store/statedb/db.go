@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/twothirds-bft/twothirds/internal/base/presence"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -46,10 +47,12 @@ const (
 type DB struct {
 	fs      vfs.FS
 	dir     string
+	pinned  string // see presence.Pin; empty if dir is used as it is
 	name    string // of the open database in dir: currentName, except during a rebuild
 	options Options
 	lock    io.Closer
 	failure atomic.Pointer[error]
+	present presence.Set // the files of the open database
 
 	pebble *pebble.DB
 	memory *memory // replaces pebble and batch in a test

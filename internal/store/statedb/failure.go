@@ -55,7 +55,7 @@ func (d *DB) recordDamage() {
 	}
 	f, err := d.fs.Create(d.path(checkName), vfs.WriteCategoryUnspecified)
 	if err == nil {
-		err = errors.Join(f.Sync(), f.Close(), d.syncDir(d.dir))
+		err = errors.Join(f.Sync(), f.Close(), d.syncDir(d.path("")))
 	}
 	if err != nil {
 		slog.Error("the damage of the state cannot be recorded; reset the state before the next start", "dir", d.dir, "err", err)

@@ -32,7 +32,7 @@ func (d *DB) newLoader(into *pebble.DB) *loader {
 	return &loader{
 		into:    into,
 		disk:    disk{d.fs, d},
-		path:    d.fs.PathJoin(d.dir, newName, "loading"),
+		path:    d.fs.PathJoin(d.path(newName), "loading"),
 		options: o.MakeWriterOptions(len(o.Levels)-1, into.TableFormat()),
 	}
 }

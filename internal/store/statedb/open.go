@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/twothirds-bft/twothirds/internal/base/limits"
+	"github.com/twothirds-bft/twothirds/internal/base/presence"
 )
 
 // The names in the directory of a state.
@@ -22,7 +23,8 @@ const (
 	newName     = "db.new" // is being built
 	oldName     = "db.old" // is being removed
 	lockName    = "LOCK"
-	checkName   = "CHECK" // makes Open hash all entries before it returns
+	checkName   = "CHECK"   // makes Open hash all entries before it returns
+	partialName = "PARTIAL" // in a database whose directory was made again while it was open; Open discards that one
 )
 
 // Options configure Open.
@@ -57,6 +59,10 @@ func Open(dir string, o Options) (d *DB, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the state: %w", err)
 	}
+	if d.fs == vfs.Default {
+		d.pinned = presence.Pin(dir)
+	}
+	d.present.Stat = d.stat
 	if d.lock, err = d.fs.Lock(d.path(lockName)); err != nil {
 		return nil, explainLock(dir, err)
 	}
@@ -72,7 +78,7 @@ func Open(dir string, o Options) (d *DB, err error) {
 	return d, nil
 }
 
-func (d *DB) path(name string) string { return d.fs.PathJoin(d.dir, name) }
+func (d *DB) path(name string) string { return d.fs.PathJoin(cmp.Or(d.pinned, d.dir), name) }
 
 // exists makes the database fail if it cannot tell.
 func (d *DB) exists(name string) bool {
@@ -102,8 +108,8 @@ func (d *DB) syncParents() error {
 
 // prepare removes what a crash has left, and creates the database if there is none.
 func (d *DB) prepare() error {
-	found := d.exists(currentName)
-	if err := d.Fail(d.syncDir(d.dir)); err != nil { // a process may have been killed in install
+	found := d.exists(currentName) && !d.exists(d.fs.PathJoin(currentName, partialName))
+	if err := d.Fail(d.syncDir(d.path(""))); err != nil { // a process may have been killed in install
 		return err
 	}
 	err := errors.Join(d.removeUnfinished(), d.fs.RemoveAll(d.path(oldName)))
@@ -158,6 +164,9 @@ func (d *DB) pebbleOptions() *pebble.Options {
 func (d *DB) openCurrent() error {
 	o := d.pebbleOptions()
 	o.ErrorIfNotExists = true
+	if !d.options.ReadOnly {
+		o.FS = disk{d.watch(), d}
+	}
 	db, err := openPebble(d.path(d.name), o, limits.Descriptors().Tables)
 	if err != nil {
 		return err
@@ -200,11 +209,11 @@ func (d *DB) buildEmpty() error { return d.build(func(*head, *loader) error { re
 func (d *DB) install(name string) error {
 	if d.exists(d.name) {
 		// Without the sync, a power failure could bring the old database back and lose a rebuilt one.
-		if err := cmp.Or(d.fs.Rename(d.path(d.name), d.path(oldName)), d.syncDir(d.dir)); err != nil {
+		if err := cmp.Or(d.fs.Rename(d.path(d.name), d.path(oldName)), d.syncDir(d.path(""))); err != nil {
 			return err
 		}
 	}
-	if err := cmp.Or(disk{d.fs, d}.Rename(d.path(name), d.path(d.name)), d.Err(), d.syncDir(d.dir)); err != nil {
+	if err := cmp.Or(disk{d.fs, d}.Rename(d.path(name), d.path(d.name)), d.Err(), d.syncDir(d.path(""))); err != nil {
 		return err
 	}
 	return d.fs.RemoveAll(d.path(oldName))
@@ -223,6 +232,7 @@ func (d *DB) closeCurrent() (err error) {
 	g := guard{db: d} // after one panic, Pebble may panic again about the references that it has leaked
 	defer g.end(&err)
 	d.awaitCommit()
+	defer d.present.Clear() // once Pebble adds no more files
 	d.scrub.stop()
 	d.filter.release()
 	d.streaming.Lock()

@@ -41,7 +41,7 @@ func (d *DB) HasSealed(again uint64) bool { return d.exists(rebuildName(again)) 
 // one, and any other rebuilt one is removed.
 func (d *DB) SettleRebuild(logged uint64) error {
 	return d.do(func() error {
-		names, err := d.fs.List(d.dir)
+		names, err := d.fs.List(d.path(""))
 		for i := 0; i < len(names) && err == nil; i++ {
 			switch name := names[i]; {
 			case name == rebuildName(logged):
@@ -70,5 +70,5 @@ func (d *DB) abandonRebuild(name string) error {
 			return err
 		}
 	}
-	return cmp.Or(d.fs.RemoveAll(d.path(name)), d.syncDir(d.dir))
+	return cmp.Or(d.fs.RemoveAll(d.path(name)), d.syncDir(d.path("")))
 }

@@ -37,7 +37,7 @@ func IsOwn(name string) bool {
 
 // checkReset refuses a directory in which a reset was interrupted, because any part of the state may be missing.
 func (d *DB) checkReset() error {
-	names, err := d.fs.List(d.dir)
+	names, err := d.fs.List(d.path(""))
 	if slices.ContainsFunc(names, IsUnfinishedReset) {
 		err := fmt.Errorf("state in %s: a reset was interrupted, and has lost nothing", d.dir)
 		return remedy.Mark(err, remedy.Symptom{Kind: remedy.HalfReset, Dir: d.dir})

@@ -1,6 +1,7 @@
 package statedb
 
 import (
+	"cmp"
 	"io/fs"
 	"math"
 	"os"
@@ -11,13 +12,13 @@ func (d *DB) FreeBytes() (free int64, known bool) {
 	if d.fs == nil {
 		return 0, false
 	}
-	usage, err := d.fs.GetDiskUsage(d.dir)
+	usage, err := d.fs.GetDiskUsage(d.path(""))
 	return int64(min(usage.AvailBytes, math.MaxInt64)), err == nil && usage.TotalBytes > 0
 }
 
 // UsedBytes returns the size of the files in the database's directory. Any goroutine may call it.
 func (d *DB) UsedBytes() (used int64) {
-	_ = fs.WalkDir(os.DirFS(d.dir), ".", func(_ string, entry fs.DirEntry, err error) error {
+	_ = fs.WalkDir(os.DirFS(cmp.Or(d.pinned, d.dir)), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil //nolint:nilerr // Pebble removes files all the time
 		}

@@ -15,6 +15,9 @@ import (
 func (e *Engine) Health() health.Report {
 	r := e.health.Check(e.Clock.Now())
 	r.Reachable = e.Peers.Reachable()
+	if e.Measures.CurrentProblems()[measure.ProblemDeleted] != "" { // its text has paths, which not every caller may read
+		r.Files = errors.New(measure.ProblemDeleted.Summary())
+	}
 	if fault := e.ownFault(); fault != "" && r.Quorum != nil {
 		r.Quorum = fmt.Errorf("%s; %w", fault, r.Quorum)
 	}

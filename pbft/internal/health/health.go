@@ -29,7 +29,7 @@ const (
 type Report struct {
 	Running, Loop, Log                     error
 	Quorum, CaughtUp, Progress, NonLearner error
-	Voting, Reachable                      error
+	Voting, Reachable, Files               error
 }
 
 // Monitor collects what the checks need. Its methods are safe for concurrent use.
@@ -115,7 +115,7 @@ func (m *Monitor) Signing(now clock.Instant) {
 	m.turned = now
 }
 
-// Check runs all checks except Running and Reachable.
+// Check runs all checks except Running, Reachable and Files.
 func (m *Monitor) Check(now clock.Instant) (r Report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
