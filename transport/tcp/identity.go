@@ -86,6 +86,11 @@ func issueIdentity(self transport.Peer, key ed25519.PrivateKey, insecure bool) (
 			return err
 		},
 	}
+	// Under a policy that excludes Ed25519 every handshake fails, and looks as if the other end were at fault.
+	request := tls.CertificateRequestInfo{Version: tls.VersionTLS13, SignatureSchemes: []tls.SignatureScheme{tls.Ed25519}}
+	if err := request.SupportsCertificate(&id.config.Certificates[0]); err != nil {
+		return nil, fmt.Errorf("%w: links need Ed25519, so change this process's policy for TLS: %w", transport.ErrConfig, err)
+	}
 	return id, nil
 }
 
