@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/twothirds-bft/twothirds/internal/base/plaintcp"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -32,7 +33,7 @@ func connector(base Config, members map[transport.Peer]string, l net.Listener) f
 		cfg.Config, cfg.Listener = transport.Config{Members: members, Handler: h, OnUp: up}, l
 		if self, err := cfg.self(); l == nil && err == nil {
 			if address, member := members[self]; member {
-				if cfg.Listener, err = net.Listen("tcp", address); err != nil {
+				if cfg.Listener, err = plaintcp.Listen(address); err != nil {
 					return nil, err
 				}
 			}

@@ -1,7 +1,6 @@
 package tcp
 
 import (
-	"cmp"
 	"syscall"
 	"time"
 
@@ -13,17 +12,15 @@ import (
 const unsentBytesMax = 16 << 10
 
 // setSocketOptions sets TCP_USER_TIMEOUT, without which a write to an unreachable peer fails only after many minutes of
-// retransmission, and bounds the unsent data.
+// retransmission, and bounds the unsent data. A socket may refuse one option and take the other.
 func setSocketOptions(conn syscall.Conn, userTimeout time.Duration) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
 	}
 	ms := int(min(userTimeout.Milliseconds(), 1<<31-1))
-	control := raw.Control(func(fd uintptr) {
-		if err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, ms); err == nil {
-			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax)
-		}
+	return raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, ms)
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax)
 	})
-	return cmp.Or(control, err)
 }

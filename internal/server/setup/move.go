@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/base/plaintcp"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -111,7 +112,7 @@ func (m *movable) Accept() (net.Conn, error) {
 		m.log.Warn("this replica has been moved and may not listen on its new address; correct node.toml and restart it", "address", wanted, "err", err)
 		return socket.Accept()
 	}
-	l, err := net.Listen("tcp", wanted)
+	l, err := plaintcp.Listen(wanted)
 	if err != nil {
 		m.log.Warn("this replica has been moved and cannot listen on its new address; restart it on the machine that has it", "address", wanted, "err", err)
 		return socket.Accept()

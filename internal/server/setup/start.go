@@ -15,6 +15,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/origin"
+	"github.com/twothirds-bft/twothirds/internal/base/plaintcp"
 	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/adminserver"
 	"github.com/twothirds-bft/twothirds/internal/server/record"
@@ -232,7 +233,7 @@ func listen(file, key, address string) (net.Listener, error) {
 	if address == "" {
 		return nil, nil
 	}
-	l, err := net.Listen("tcp", address)
+	l, err := plaintcp.Listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, &configfile.Error{File: file, Cause: err, What: fmt.Sprintf("address %s is in use; check whether this replica is already running, or set %s to another address", address, key)}
 	}
