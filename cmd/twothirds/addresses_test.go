@@ -98,6 +98,7 @@ func TestWildcardAddressIsNamed(t *testing.T) {
 	named := "the address " + wildcard + " is only for listening"
 
 	says(t, 0, "node --config replica0/node.toml --check", "replica 1: "+named)
+	says(t, 2, "node --config replica1/node.toml --check", "replica 1: "+named, "listens beyond loopback")
 
 	c, err := twothirds.Dial("genesis.toml", client.Config{})
 	require.NoError(t, err)

@@ -180,7 +180,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 	node := filepath.Join(net, "replica0", "node.toml")
 	text, err := os.ReadFile(node)
 	require.NoError(t, err)
-	require.Contains(t, string(text), "window = 0 # maximum number of undecided blocks")
+	require.Contains(t, string(text), "# maximum number of undecided blocks in flight; 0 = default\nwindow = 0\n")
 	edit := func(file, from, to string) string {
 		b, err := os.ReadFile(filepath.Join(net, file))
 		require.NoError(t, err)
@@ -206,7 +206,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 		{"learn with its log", nil, []string{"node", "--learn", "--config", filepath.Join(net, "replica1", "node.toml")}, []string{"without --learn"}},
 		{"admin address without a host", nil, []string{"node", "--bootstrap", "--config", edit("replica3/node.toml", "admin = \"127.0.0.1", "admin = \"")}, []string{"missing host", "0.0.0.0:"}},
 		{"key of another replica", nil, []string{"node", "--bootstrap", "--config", edit("replica2/node.toml", "self = 2", "self = 0")}, []string{"self is 0", "belongs to replica 2"}},
-		{"an address without a port", nil, []string{"node", "--bootstrap", "--config", edit("replica1/node.toml", "listen = \"\"", "listen = \"127.0.0.1\"")}, []string{"edited.toml, line 5", "listen", "missing port"}},
+		{"an address without a port", nil, []string{"node", "--bootstrap", "--config", edit("replica1/node.toml", "listen = \"\"", "listen = \"127.0.0.1\"")}, []string{"edited.toml, line 7", "listen", "missing port"}},
 		{"key readable", func() { require.NoError(t, os.Chmod(open, 0o644)) }, []string{"node", "--bootstrap", "--config", filepath.Join(net, "replica1", "node.toml")}, []string{"chmod", "key.pem"}},
 		{"key missing", func() { require.NoError(t, os.Remove(open)) }, []string{"node", "--bootstrap", "--config", filepath.Join(net, "replica1", "node.toml")}, []string{"does not exist", "restore the file"}},
 		{"unknown behaviour", nil, []string{"node", "--liar", "nice", "--config", node}, []string{"nice", "list behaviours"}},

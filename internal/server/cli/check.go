@@ -49,10 +49,8 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 	for _, m := range members.List() {
 		f.Add(fmt.Sprintf("replica %d", m.ID), "%s, key %s, power %d", c.AddressOf(m.Key), crypto.FormatPublic(m.Key), m.Power)
 	}
-	for _, m := range members.List() {
-		if err := addrbook.Check(c.AddressOf(m.Key)); err != nil {
-			f.Add("warning", "replica %d: %v", m.ID, err)
-		}
+	for _, mistake := range undialable(c) {
+		f.Add("warning", "%s", mistake)
 	}
 	for _, note := range c.OverrideNotes() {
 		f.Add("override", "%s", note)
@@ -64,6 +62,16 @@ func (f *Facts) AddCluster(c *setup.Cluster) error {
 		f.Add("warning", "clients do not sign requests, so a Byzantine primary could impersonate any client")
 	}
 	return nil
+}
+
+// undialable describes each member's address that no other machine can dial.
+func undialable(c *setup.Cluster) (mistakes []string) {
+	for _, m := range c.Epochs.Members().List() {
+		if err := addrbook.Check(c.AddressOf(m.Key)); err != nil {
+			mistakes = append(mistakes, fmt.Sprintf("replica %d: %v", m.ID, err))
+		}
+	}
+	return mistakes
 }
 
 // addWarnings adds the mistakes in a genesis that show only together with a replica's own files.

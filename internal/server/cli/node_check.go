@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
+	"github.com/twothirds-bft/twothirds/internal/base/quote"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -36,6 +37,9 @@ func (p *Program) check(w io.Writer, n *setup.Node, o *nodeFlags) error {
 		return removed(n)
 	}
 	if err != nil {
+		for _, mistake := range undialable(&n.Cluster) { // it may be the cause, because a replica listens on its address
+			fmt.Fprintln(w, "warning:", quote.Line(mistake))
+		}
 		return NotStarted(err, false)
 	}
 
