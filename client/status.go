@@ -58,7 +58,7 @@ type ReplicaStatus struct {
 	// never made or already settled, usually because other replicas were faster. Malformed counts invalid frames.
 	Counted, Unasked, Malformed uint64
 	// Disagreed is the number of counted replies that contradicted the accepted result. If it keeps growing, the
-	// replica is faulty or has diverged. A correct replica may add one when a session expires.
+	// replica is faulty or has diverged. Having forgotten a result, or its session, contradicts nothing.
 	Disagreed uint64
 }
 

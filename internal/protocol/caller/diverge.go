@@ -21,6 +21,7 @@ import (
 type answer struct {
 	member  int
 	content message.Digest
+	cut     bool // the member's connection cannot carry the result
 	Result
 }
 
@@ -102,7 +103,7 @@ func (c *Caller) countAnswers(x *Call, member int, r *message.Reply, now clock.I
 // countAnswer counts a member's result for one operation. It ends the operation once f+1 members agree, or once that
 // has become impossible.
 func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result []byte) {
-	s := answer{member: member, Replica: r.Replica, Size: uint64(len(result))}
+	s := answer{member: member, cut: r.Code != message.ReplyOK, Replica: r.Replica, Size: uint64(len(result))}
 	if r.Code == message.ReplyOK {
 		s.Start = bytes.Clone(result[:min(len(result), shownBytes)])
 	} else {
@@ -122,7 +123,8 @@ func (c *Caller) countAnswer(x *Call, at, member int, r *message.Reply, result [
 			x.fail(at, tooLong(s.Size))
 		}
 		for _, other := range x.answers[at] {
-			if other.content != s.content && !x.unanswered(other) && !x.unanswered(s) {
+			whole := !other.cut && !s.cut && !x.unanswered(other) && !x.unanswered(s)
+			if whole && other.content != s.content {
 				c.reports[other.member].Disagreed++
 			}
 		}

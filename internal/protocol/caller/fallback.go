@@ -28,7 +28,7 @@ func (c *Caller) lagMax() clock.Duration { return max(c.cfg.RetryMin, c.flow.rto
 // mayLack reports whether a member has not answered a call with results, and may have left out its reply.
 func (c *Caller) mayLack(x *Call, member int) bool {
 	return c.members.At(member).Power > 0 && member != x.target && !c.repliers.members[member].expects(x) &&
-		!slices.ContainsFunc(x.votes, func(v vote) bool { return int(v.member) == member && v.part < v.to })
+		!slices.ContainsFunc(x.votes, func(v vote) bool { return int(v.member) == member && v.hasResults() })
 }
 
 // watches reports whether a call can still fall back on other members.
@@ -52,7 +52,7 @@ func (c *Caller) checkReplies(x *Call, grace clock.Duration, now clock.Instant) 
 	}
 	var first clock.Instant
 	for i := range x.votes {
-		if v := &x.votes[i]; v.part < v.to {
+		if v := &x.votes[i]; v.hasResults() {
 			first = nextDeadline(first, v.at)
 		}
 	}
@@ -76,7 +76,7 @@ func (c *Caller) checkAgreement(x *Call, v *vote) {
 
 // contradicts reports whether some member has sent other results than those of a vote.
 func (x *Call) contradicts(v *vote) bool {
-	return slices.ContainsFunc(x.votes, func(o vote) bool { return o.part == v.part && o.content != v.content && o.part < o.to })
+	return slices.ContainsFunc(x.votes, func(o vote) bool { return o.part == v.part && o.content != v.content && o.hasResults() })
 }
 
 func (c *Caller) askRest(x *Call) {

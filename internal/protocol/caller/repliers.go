@@ -109,7 +109,7 @@ func (c *Caller) rateRepliers(x *Call, truth *vote, now clock.Instant) {
 	}
 	first := now
 	for i := range x.votes {
-		if v := &x.votes[i]; v.content == truth.content || x.askedRest && v.part < v.to {
+		if v := &x.votes[i]; v.content == truth.content || x.askedRest && v.hasResults() {
 			first = sooner(first, v.at)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *Caller) rateRepliers(x *Call, truth *vote, now clock.Instant) {
 		case v != nil && v.content == truth.content:
 			r.rate(i, min(v.at.Sub(first), c.lagMax()))
 			m.heard, m.owed = true, debt{}
-		case v != nil && v.part < v.to:
+		case v != nil && v.hasResults():
 			c.distrust(i)
 		default:
 			r.rate(i, min(now.Sub(first), c.lagMax()))

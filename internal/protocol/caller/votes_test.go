@@ -10,8 +10,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// The client accepts an outcome exactly when f+1 members' latest replies match (spec X2). The test tries every sequence
-// of four replies, each from any member with any of three answers, against a literal implementation of the rule.
+// The client accepts a result exactly when f+1 members have sent it, whatever they have said since. It accepts another outcome
+// from f+1 members that have not sent the result, or from a quorum (spec X2). The test tries every sequence of four replies,
+// each from any member with any of three answers, against a literal implementation of the rule.
 func TestEveryOrderOfReplies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("tries much, in one goroutine")
@@ -28,7 +29,8 @@ func TestEveryOrderOfReplies(t *testing.T) {
 		kinds := len(powers) * answers
 		for code := range kinds * kinds * kinds * kinds {
 			b, x := base.again().opened()
-			said := map[int]int{} // the newest answer of each member
+			sent := map[int]bool{} // the members that have sent the result
+			said := map[int]int{}  // the newest other answer of each member
 			want := -1
 			for step, rest := 0, code; step < 4; step, rest = step+1, rest/kinds {
 				member, answer := rest%kinds/answers, rest%answers
@@ -38,15 +40,28 @@ func TestEveryOrderOfReplies(t *testing.T) {
 				if want >= 0 {
 					continue // settled: later replies change nothing
 				}
-				said[member] = answer
-				power := uint64(0)
-				for m, a := range said {
-					if a == answer {
-						power += powers[m]
+				if answer == 0 {
+					sent[member] = true
+				} else {
+					said[member] = answer
+				}
+				var result, expired, onlyExpired uint64
+				for m, power := range powers {
+					if sent[m] {
+						result += power
+					}
+					if said[m] == 1 {
+						expired += power
+					}
+					if said[m] == 1 && !sent[m] {
+						onlyExpired += power
 					}
 				}
-				if power >= weak && answer != 2 {
-					want = answer
+				switch {
+				case result >= weak:
+					want = 0
+				case answer == 1 && (onlyExpired >= weak || 3*expired > 2*total):
+					want = 1
 				}
 				if isSettled(x) != (want >= 0) {
 					require.Fail(t, "acceptance", "powers %v, sequence %d, step %d: settled %t", powers, code, step, isSettled(x))
@@ -62,6 +77,51 @@ func TestEveryOrderOfReplies(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Each member sends the result, and has forgotten it before the next one does. The result is accepted, and nobody has
+// contradicted it (spec X2).
+func TestResultOutlastsForgetting(t *testing.T) {
+	for _, code := range []message.ReplyCode{message.ReplyForgotten, message.ReplyExpired} {
+		b, x := opened(t, config(1, 1, 1, 1))
+		b.answer(0, done(x, "result"))
+		b.answer(0, coded(x, code))
+		b.answer(3, coded(x, code)) // it is faulty, or its reply was lost
+		require.False(t, isSettled(x))
+
+		b.answer(1, done(x, "result"))
+
+		require.NoError(t, x.err)
+		require.Equal(t, "result", string(x.results[0]))
+		require.Zero(t, b.reports[0].Disagreed+b.reports[3].Disagreed)
+	}
+}
+
+// A member that has sent the result has not contradicted those that have forgotten it (spec X2).
+func TestForgottenContradictsNoResult(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	b.answer(0, done(x, "result"))
+
+	b.answer(1, coded(x, message.ReplyForgotten))
+	b.answer(2, coded(x, message.ReplyForgotten))
+
+	require.ErrorIs(t, x.err, ErrForgotten)
+	require.Zero(t, b.reports[0].Disagreed)
+}
+
+// Correct members may answer a query differently, and forget their answers at once. The call does not wait for the last member,
+// which may be faulty (spec X2, Q4).
+func TestQuorumThatHasForgottenEndsTheCall(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	b.answer(0, done(x, "one"))
+	b.answer(1, done(x, "another"))
+	b.answer(0, coded(x, message.ReplyForgotten))
+	b.answer(1, coded(x, message.ReplyForgotten))
+	require.False(t, isSettled(x))
+
+	b.answer(2, coded(x, message.ReplyForgotten))
+
+	require.ErrorIs(t, x.err, ErrForgotten)
 }
 
 // Replies agree only if they agree in all but the replica that sent them (spec X2).
