@@ -88,10 +88,12 @@ func stallWithout(t *testing.T, w *world, faulty *replica) time.Duration {
 	return stall
 }
 
-// Spec N9: an answer to a pull ends at a checkpoint, so at interval 1 a distant member needs many pulls in flight to keep up.
-func TestStarvedMemberKeepsUpAtIntervalOne(t *testing.T) {
+// Spec N9: an answer to a pull ends at a checkpoint, so at short intervals a distant member needs many pulls in flight to keep up.
+func TestStarvedMemberKeepsUpAtShortIntervals(t *testing.T) {
 	longtest.Slow(t)
-	require.LessOrEqual(t, stallAfterStarving(t, 1, 25*time.Millisecond), 2*time.Second)
+	for _, interval := range longtest.Pick([]int{2}, []int{1, 2, 3, 4, 6, 8}) {
+		require.LessOrEqual(t, stallAfterStarving(t, interval, 25*time.Millisecond), 2*time.Second, "interval %d", interval)
+	}
 }
 
 // The threat model has these figures. A member that is too distant for interval 1 keeps up at the default interval.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/ranges"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
@@ -113,14 +114,15 @@ func TestLinksAreBounded(t *testing.T) {
 	require.ErrorIs(t, s.door.PrepareCert(s.cutPrepareCert(0, 0, s.at("a"), []int{0, 1, 2})), message.ErrCert, "nine")
 }
 
-// Spec N9, D2: a peer that floods a replica with pulls gets one answer per turn from memory, and eight in total.
+// Spec N9, D2: a peer that floods a replica with pulls gets one answer per turn from memory, and at most ranges.Most in total.
 func TestAnswersPerTurn(t *testing.T) {
 	s := play(t, "new n=4 interval=4 byz=3", "submit 0 a b c d e f", "run", "run in=1s", "expect 0,1,2 stable=4!", "crash 3", "drop *->*", "run")
 	h := s.hosts[0]
+	most := ranges.Most(4)
 	for _, c := range []struct {
 		from    []message.Point
 		answers int
-	}{{[]message.Point{s.at("d")}, 1}, {[]message.Point{s.root}, core.PullsMost}, {[]message.Point{s.root, s.at("d")}, core.PullsMost}} {
+	}{{[]message.Point{s.at("d")}, 1}, {[]message.Point{s.root}, most}, {[]message.Point{s.root, s.at("d")}, most}} {
 		h.sent = nil
 		before := h.core.Status().Stats.Drops[core.DropServed]
 		for i := range 50 {

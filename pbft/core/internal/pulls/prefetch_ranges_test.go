@@ -13,7 +13,7 @@ import (
 
 // Spec N9: a range is not pulled again while its answer is awaited. After the timeout it counts as not requested.
 func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
-	a := prefetch{block: 1, answerMax: 1000, pulls: make([]rangePull, ranges.PerMember)}
+	a := prefetch{interval: 128, block: 1, answerMax: 1000, pulls: make([]rangePull, ranges.PerMember)}
 	a.notePull(0, 4, message.Point{Seq: 6}, second(1), clock.Second)
 
 	for at, want := range map[message.Seq]message.Seq{3: 3, 4: 6, 5: 6, 6: 6} {
@@ -25,7 +25,7 @@ func TestRangeIsRequestedUntilItsTimeout(t *testing.T) {
 
 // Spec N9: a member that has timed out gets one pull at a time, with exponential backoff.
 func TestSlowMemberIsAskedWithBackoff(t *testing.T) {
-	a := prefetch{pulls: make([]rangePull, ranges.PerMember)}
+	a := prefetch{interval: 128, pulls: make([]rangePull, ranges.PerMember)}
 	var asked []int
 	for s := 1; s <= 20; s++ {
 		if a.mayAsk(a.pullsTo(0), second(s)) {
@@ -39,7 +39,7 @@ func TestSlowMemberIsAskedWithBackoff(t *testing.T) {
 // Spec N9: an answer ends its pull and the earlier ones, which count as lost. An unsolicited answer ends none.
 func TestAnswerEndsEarlierPulls(t *testing.T) {
 	for from, open := range map[message.Seq]int{0: 3, 8: 2, 16: 1, 24: 0, 32: 3} {
-		a := prefetch{pulls: make([]rangePull, ranges.PerMember)}
+		a := prefetch{interval: 128, pulls: make([]rangePull, ranges.PerMember)}
 		for s := message.Seq(8); s <= 24; s += 8 {
 			a.notePull(0, s, message.Point{Seq: s + 8}, second(1), clock.Second)
 		}
@@ -52,7 +52,7 @@ func TestAnswerEndsEarlierPulls(t *testing.T) {
 
 // Spec N9: an answer that was overtaken, and has been requested again, does not make the pulls between them look lost.
 func TestOvertakenAnswerEndsNoOtherPull(t *testing.T) {
-	a := prefetch{pulls: make([]rangePull, ranges.PerMember)}
+	a := prefetch{interval: 128, pulls: make([]rangePull, ranges.PerMember)}
 	for s := range message.Seq(4) {
 		a.notePull(0, s, message.Point{Seq: s + 1}, second(1), clock.Second)
 	}
@@ -155,7 +155,7 @@ func TestChoiceOfPrefetchPeer(t *testing.T) {
 // Spec N9: an answer ends an earlier pull of a higher range only if that had timed out. One that nobody asked for ends
 // none.
 func TestAnswerEndsAHigherPullThatTimedOut(t *testing.T) {
-	a := prefetch{pulls: make([]rangePull, ranges.PerMember)}
+	a := prefetch{interval: 128, pulls: make([]rangePull, ranges.PerMember)}
 	a.notePull(0, 8, message.Point{Seq: 16}, second(1), clock.Second)
 	a.notePull(0, 4, message.Point{Seq: 8}, second(3), clock.Second)
 	a.noteAnswer(0, 0)
@@ -349,6 +349,7 @@ func TestWhenALateRangeIsRepeated(t *testing.T) {
 // Spec N9: only an answer to a later pull passes a pull, and only once that pull is late.
 func TestWhichAnswersPassAPull(t *testing.T) {
 	var a prefetch
+	a.interval = 128
 	a.pulls = make([]rangePull, ranges.PerMember)
 	a.grace = clock.Second
 	q := a.notePull(0, 0, message.Point{Seq: 1}, second(1), clock.Second)
@@ -365,7 +366,7 @@ func TestWhichAnswersPassAPull(t *testing.T) {
 
 // Spec N9: an answer passes only open pulls, so a free slot stays zero.
 func TestAnswersPassNoFreeSlot(t *testing.T) {
-	a := prefetch{pulls: make([]rangePull, 1)}
+	a := prefetch{interval: 128, pulls: make([]rangePull, 1)}
 
 	a.notePassed(second(2), second(3))
 

@@ -25,7 +25,7 @@ func heldAhead(list ...*message.Blocks) int {
 
 // askedAhead returns the ranges that such a replica pulls next if nobody answers.
 func askedAhead(list ...*message.Blocks) (asked [][2]message.Seq) {
-	a := prefetch{active: true, answerMax: 1000, pulls: make([]rangePull, 3*ranges.PerMember)}
+	a := prefetch{active: true, interval: 128, answerMax: 1000, pulls: make([]rangePull, 3*ranges.PerMember)}
 	for _, m := range list {
 		a.store(m, message.Verified{}, 0, heldInterval)
 	}
@@ -39,7 +39,7 @@ func askedAhead(list ...*message.Blocks) (asked [][2]message.Seq) {
 
 // askedInVain returns the number of pulls in each round if none of the members answers.
 func askedInVain(members, rounds int) (asked []int) {
-	a := prefetch{active: true, answerMax: 1000, pulls: make([]rangePull, members*ranges.PerMember)}
+	a := prefetch{active: true, interval: 128, answerMax: 1000, pulls: make([]rangePull, members*ranges.PerMember)}
 	for round := range rounds {
 		now, n := clock.At(int64(1+round)*int64(1000*clock.Second)), 0
 		for a.fits(1<<20, now) {
