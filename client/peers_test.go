@@ -124,7 +124,7 @@ func TestSignersOfAnotherCluster(t *testing.T) {
 func TestAnnouncementIsNoAnswer(t *testing.T) {
 	for _, answer := range []bool{false, true} {
 		c, _ := ofFour(t)
-		s := &survey{answers: make(map[transport.Peer]message.EpochStatus)}
+		s := newSurvey()
 		c.epochs.surveys = []*survey{s}
 
 		for member := range 2 {
@@ -138,7 +138,7 @@ func TestAnnouncementIsNoAnswer(t *testing.T) {
 // What the client keeps about peers that claim a later epoch is bounded (spec D1).
 func TestClaimsOfPeersAreBounded(t *testing.T) {
 	c, _ := ofFour(t)
-	s := &survey{answers: make(map[transport.Peer]message.EpochStatus)}
+	s := newSurvey()
 	c.epochs.surveys = []*survey{s}
 	claim := &message.EpochStatus{Epoch: 1, Answer: true}
 

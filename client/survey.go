@@ -41,6 +41,7 @@ func (c *Client) Readiness(ctx context.Context) ([]Readiness, error) {
 // survey holds the latest answer of each peer to FETCH-EPOCH.
 type survey struct {
 	answers map[transport.Peer]message.EpochStatus
+	first   map[transport.Peer]message.Seq // the executed block in each peer's first answer
 
 	// These are set only in the copies that are evaluated.
 	history *message.Epochs
@@ -48,11 +49,19 @@ type survey struct {
 	window  message.Seq // how far a ready member may be behind
 }
 
+func newSurvey() *survey {
+	return &survey{answers: make(map[transport.Peer]message.EpochStatus), first: make(map[transport.Peer]message.Seq)}
+}
+
 func (s *survey) add(peer transport.Peer, m message.EpochStatus) {
-	m.Cert = nil
-	if len(s.answers) < peersMax {
-		s.answers[peer] = m
+	if len(s.answers) >= peersMax {
+		return
 	}
+	if _, known := s.answers[peer]; !known {
+		s.first[peer] = m.Executed
+	}
+	m.Cert = nil
+	s.answers[peer] = m
 }
 
 const (
@@ -66,7 +75,7 @@ const (
 // survey asks all peers about their epochs, again and again, until the answers are enough or no further peer answers.
 // It returns the answers even with an error.
 func (c *Client) survey(ctx context.Context, enough func(*survey) bool) (*survey, error) {
-	live := &survey{answers: make(map[transport.Peer]message.EpochStatus)}
+	live := newSurvey()
 	c.mu.Lock()
 	c.epochs.surveys = append(c.epochs.surveys, live)
 	c.mu.Unlock()
@@ -80,7 +89,9 @@ func (c *Client) survey(ctx context.Context, enough func(*survey) bool) (*survey
 	for {
 		s := &survey{links: c.links(), window: 2 * c.cfg.Genesis.Interval}
 		c.mu.Lock()
-		s.answers, s.history = maps.Clone(live.answers), c.history.Load()
+		s.answers = maps.Clone(live.answers)
+		s.first = maps.Clone(live.first)
+		s.history = c.history.Load()
 		news := c.epochs.news
 		c.mu.Unlock()
 		now = c.clock.Now()
@@ -133,13 +144,21 @@ func (s *survey) confirmed() bool {
 	return s.power(func(a message.EpochStatus) bool { return a.Epoch <= s.history.Epoch() }) >= s.history.Members().Quorums().Quorum()
 }
 
-// norm returns what members are compared with: the highest block that f+1 have executed, which faulty members cannot
-// inflate, and the recovery generation that has the most power.
+// norm returns what members are compared with: the highest block that f+1 had executed when they first answered, which faulty
+// members cannot inflate, and the recovery generation that has the most power. Later answers do not raise the block. That of a
+// distant member is older than the others by a round trip, in which a busy cluster decides many short intervals.
 func (s *survey) norm() (executed message.Seq, again uint64) {
+	members := s.history.Members()
 	most := uint64(0)
-	for _, a := range s.answers {
-		if s.power(func(b message.EpochStatus) bool { return b.Executed >= a.Executed }) >= s.history.Members().Quorums().Weak() {
-			executed = max(executed, a.Executed)
+	for peer, a := range s.answers {
+		reached := uint64(0)
+		for _, m := range members.List() {
+			if s.first[m.Key] >= s.first[peer] {
+				reached += m.Power
+			}
+		}
+		if reached >= members.Quorums().Weak() {
+			executed = max(executed, s.first[peer])
 		}
 		power := s.power(func(b message.EpochStatus) bool { return b.Again == a.Again })
 		if cmp.Or(cmp.Compare(power, most), cmp.Compare(a.Again, again)) > 0 {

@@ -28,7 +28,9 @@ func TestReadiness(t *testing.T) {
 		{&message.EpochStatus{Executed: 100, Again: 1, Newcomer: true}, "has not heard from a quorum"},
 		{nil, "does not answer"},
 	} {
-		s := &survey{history: history, window: 32, answers: make(map[transport.Peer]message.EpochStatus)}
+		s := newSurvey()
+		s.history = history
+		s.window = 32
 		for i := range 3 {
 			s.add(history.Members().At(i).Key, message.EpochStatus{Executed: 100, Again: 1})
 		}
@@ -42,10 +44,28 @@ func TestReadiness(t *testing.T) {
 	}
 }
 
+// At interval 1, a busy cluster decides many windows while the answer of a distant member is on its way. That member is ready
+// once it has reached what the others had at first (spec G14).
+func TestDistantMemberIsReadyAtAShortInterval(t *testing.T) {
+	s := newSurvey()
+	s.history = certtest.New("test", 1, 1, 1, 1).Epochs
+	s.window = 2
+	answer := func(near, distant message.Seq) Readiness {
+		for i, executed := range []message.Seq{near, near, near, distant} {
+			s.add(s.history.Members().At(i).Key, message.EpochStatus{Executed: executed})
+		}
+		return s.readiness()[3]
+	}
+
+	require.Contains(t, answer(100, 60).Why, "is 40 blocks behind")
+	require.True(t, answer(140, 100).Ready)
+}
+
 // Peers that are no members cannot change what the members are compared with, however many they are (spec G14).
 func TestStrangersSetNoNorm(t *testing.T) {
 	history := certtest.New("test", 1).Epochs
-	s := &survey{history: history, answers: make(map[transport.Peer]message.EpochStatus)}
+	s := newSurvey()
+	s.history = history
 	s.add(history.Members().At(0).Key, message.EpochStatus{Executed: 100, Again: 1})
 	for i := range 200 {
 		s.add(transport.Peer{byte(i)}, message.EpochStatus{Executed: 999, Again: 9})
