@@ -137,6 +137,26 @@ func TestTrialEndsAtAnotherState(t *testing.T) {
 	}
 }
 
+// If another epoch begins during a trial, the opening of Submit's session can lie in a block of that trial. It is answered
+// afterwards, and only once (spec G9).
+func TestOwnOpeningIsAnsweredAfterTheTrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, new(parttest.Tape), nil)
+		require.NoError(t, r.Files.SetPhase(statesync.Tried))
+		r.Start(r.out, r.out, nil)
+		own := opening
+		own.Client = r.Key
+		decide(r.Executor, 1, opening, own)
+		decide(r.Executor, 2, own)
+		require.Empty(t, r.out.replies)
+
+		require.NoError(t, r.Files.SetPhase(statesync.Confirmed))
+		decide(r.Executor, 3)
+
+		require.Equal(t, []message.Reply{{Seq: 1, Session: message.SessionID{Seq: 1, Pos: 1}}}, r.out.replies)
+	})
+}
+
 // secondEpoch returns a validator that knows an epoch which begins after the first checkpoint, with a zero state.
 func secondEpoch(t *testing.T, n *parttest.Node) *message.Door {
 	end := message.EpochCert{Members: n.Door.Members().List()}

@@ -1,6 +1,10 @@
 package apply
 
-import "github.com/twothirds-bft/twothirds/pbft/message"
+import (
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
 
 // These bound the questions that may wait behind a slow application, whoever asks them. Beyond either limit,
 // questionsMax clients may add one each. A client that gets no answer asks again (spec D1).
@@ -32,5 +36,14 @@ func (q *questions) add(list []message.Request, own message.PublicKey) {
 		}
 		q.list = append(q.list, list[i])
 		q.bytes += list[i].Size()
+	}
+}
+
+// addOpening queues an opening of this process once, however often a faulty primary orders it.
+func (q *questions) addOpening(r message.Request) {
+	same := func(o message.Request) bool { return o.Client == r.Client && o.Type == r.Type && o.Number == r.Number }
+	if !slices.ContainsFunc(q.list, same) {
+		// The signature is left out, because it would keep the whole block in memory.
+		q.add([]message.Request{{Type: r.Type, Client: r.Client, Number: r.Number, Awaited: r.Awaited}}, r.Client)
 	}
 }
