@@ -142,8 +142,8 @@ func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 // result to form a proof. It cannot be signed later. To get a proof, submit a new operation, such as one that reads
 // what the first one wrote. It wraps ErrForgotten.
 //
-// A replica cannot sign if it has restarted from a snapshot or been removed, if it lagged by a checkpoint interval when it
-// executed the operation, or if the result has left its reply cache.
+// A replica cannot sign if it has restarted from a later snapshot or saved session table, if it has been removed, or if the
+// result has left its reply cache.
 type UnprovenError struct {
 	Result []byte
 	Err    error // the context's error, ErrClosed, ErrUnanswered, or an error that says that too few replicas can still sign

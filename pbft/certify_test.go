@@ -102,8 +102,9 @@ func TestReplicasSignNothingElse(t *testing.T) {
 	require.IsType(t, &message.Result{}, signed)
 	c.restart(0) // executes its log anew
 	require.IsType(t, &message.Result{}, client.certify(0, q, client.ask(0, q).Request))
-	c.restart(3) // resumes from the state that its application has kept, and does not know what was asked
-	require.Equal(t, message.RefusalForgotten, client.refusal(3, q, client.ask(3, q).Request))
+	c.restart(3) // resumes from the state that its application has kept, and reads the request in its log
+	require.IsType(t, &message.Result{}, client.certify(3, q, client.ask(3, q).Request))
+	require.Equal(t, message.RefusalOther, client.refusal(3, second, client.ask(3, second).Request))
 }
 
 // A client and a faulty member together prove nothing that was never ordered: no correct member signs it, and what they

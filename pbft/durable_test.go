@@ -78,7 +78,7 @@ func TestDurableApplicationResumes(t *testing.T) {
 			}
 		}
 		c.startAll()
-		c.pass(3, 48)
+		c.pass(3, 208) // beyond the first session table
 		require.NoError(t, c.reps[3].Close())
 		c.load(0, 40)
 		app = open(disk, every)

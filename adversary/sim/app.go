@@ -23,6 +23,7 @@ type executor struct {
 	bound  exec.App
 	seq    message.Seq // of Point; 0 before the process's first start
 	opened message.Seq // what a durable application had stored when it was opened
+	loaded message.Seq // the block of the session table that it began with
 
 	memory    memoryRules
 	wrongFrom message.Seq // first block affected by a bit flip, or 0
@@ -67,6 +68,7 @@ func (h *host) newExecutor() *executor {
 		TimeQueries: x.timeQueries(h.at), ServeOrdered: x.serveOrdered, Generation: h.fix.again,
 		Reached:    func(e message.Epoch) bool { return h.core != nil && e <= h.core.ReachedEpoch() },
 		FewClients: 0, // simulated blocks are small, so preferences apply to all of them
+		TableEvery: w.tableEvery(),
 	})
 	must(x.AskVersions())
 	x.load(x.Table(), w.root)
@@ -83,6 +85,7 @@ func failingOnPanic(execute func(exec.Batch) [][]byte) func(exec.Batch) [][]byte
 
 func (x *executor) load(table *session.Table, at message.Point) {
 	x.Load(table, at)
+	x.loaded = at.Seq
 	x.seq = at.Seq
 }
 
@@ -103,6 +106,7 @@ func (x *executor) execute(d *core.Decided, clients exec.Clients) core.Executed 
 	e, err := x.Execute(d, clients, x.observe)
 	must(err)
 	x.seq = e.Seq
+	x.host.highestRun = max(x.host.highestRun, e.Seq)
 	if !x.AtCheckpoint() {
 		e.State = x.stateDigest() // the invariants compare every state
 	} else if x.bound.IsDurable() && x.TableDue() {

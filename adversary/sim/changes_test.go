@@ -68,6 +68,7 @@ func TestMemberSleepsThroughEpochs(t *testing.T) {
 	longtest.Slow(t)
 	for _, keep := range []int{0, 1} {
 		sc := replacement()
+		sc.Seed = 1 // no member writes snapshots so slowly that it still has its whole log
 		sc.Keep, sc.Until, sc.Heal = keep, 100, 3*clock.Second
 		sc.Crashes = []sim.Crash{{Replica: 3, At: clock.Millisecond, Down: sc.Heal}}
 		var epochs []string

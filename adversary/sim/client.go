@@ -60,6 +60,8 @@ type call struct {
 	abandoned  *Op            // the one that the client has canceled with an unknown outcome, or nil
 	postponed  bool           // some operations were submitted again
 	withdrawn  *Op            // the operation that the client has reported as not executed, or nil
+
+	sent map[message.Digest]map[voterIn]bool // the correct replicas that have sent each result
 }
 
 // retryMax is short so that clients notice quickly when the network has healed.
@@ -257,6 +259,7 @@ func (c *simClient) onReply(from message.ReplicaID, view message.View, r *messag
 	}
 	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()
+	c.checkKept(from, r)
 	c.reply = nil
 	if c.caller.Pending(c.w.now) {
 		c.turn()

@@ -76,6 +76,15 @@ func (h *host) discardState() {
 	h.kept = kept{}
 }
 
+// tableEvery returns the number of blocks between two session tables. Runs are short, so most save one at each checkpoint, and a
+// user's application is always told to forget its metas that often.
+func (w *World) tableEvery() message.Seq {
+	if !w.runsChainApp() {
+		return 1
+	}
+	return [...]message.Seq{1, 1, message.Seq(2*w.sc.Interval + 1), 0}[w.sc.Seed%4]
+}
+
 // saveTable writes the session table to the log at a checkpoint.
 func (h *host) saveTable() {
 	k, saved := &h.kept, message.Seq(0)

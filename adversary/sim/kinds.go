@@ -157,7 +157,7 @@ var toleratedFaults = []struct {
 	{Fault{"budget", "budget", "operations use up the budgets of their blocks, and the reply cache is small"}, 15, (*gen).withBudget},
 	{Fault{"avoid", "processes", "operators list members that should not lead"}, 25, (*gen).avoid},
 	{Fault{"defer-writes", "processes", "durable applications execute before the log has the certificate, and store afterwards"}, 40, func(g *gen) { g.s.DeferWrites = true }},
-	{Fault{"proofs", "proofs", "clients have each result certified, and try to get false proofs"}, 7, func(g *gen) { g.s.Proofs = len(g.s.Changes) == 0 }},
+	{Fault{"proofs", "proofs", "clients have each result certified, and try to get false proofs"}, 7, (*gen).withProofs},
 	{Fault{"lost-replies", "links", "up to half of all replies to clients are lost"}, 30, func(g *gen) {
 		g.timed = true
 		g.s.Rules = append(g.s.Rules, Rule{Do: Drop, Kinds: []string{message.KindReply.String()}, Percent: 20 + g.draw("loss", 31)})

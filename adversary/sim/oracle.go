@@ -204,6 +204,9 @@ func (o *oracle) onDecided(h *host, list []core.Decided) {
 		if e := o.epochAt(d.Point.Seq); d.Block.Header.Epoch != e.number {
 			o.w.fail("G5", fmt.Sprintf("replica %d decides %v in epoch %d, but that block belongs to epoch %d", h.at, d.Point, d.Block.Header.Epoch, e.number))
 		}
+		if d.Old {
+			o.checkOld(h, d.Point.Seq)
+		}
 		o.chain[d.Point.Seq] = d.Point.Chain
 		if o.w.watched() {
 			o.w.emit(Event{Kind: EventDecide, Replica: h.at, Point: d.Point})

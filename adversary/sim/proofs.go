@@ -18,6 +18,17 @@ type proof struct {
 	number  uint64
 	k       *caller.Certification // nil if the claim is forged
 	signers []message.ReplicaID
+	lost    bool // a correct replica has had a reason not to sign
+}
+
+// withProofs has clients certify their results, in half of the runs at an interval that makes a lag of one block count.
+func (g *gen) withProofs() {
+	s := &g.s
+	s.Proofs = len(s.Changes) == 0
+	if s.Proofs && g.goal == nil && chance(g.src, "short", 50) {
+		s.Interval = 1 + int(g.draw("interval", 2))
+		s.Window = min(s.Window, s.Interval)
+	}
 }
 
 // certify begins the proof of a call's result. The client also tries to cheat: it asks for a proof that another
@@ -42,7 +53,7 @@ func (c *simClient) Certify(q caller.Question) {
 	c.askSigner(q.To, &q.Certify, c.caller.Certifying(q.Request).Tag.(*proof))
 }
 
-// askSigner asks a member to sign. A Byzantine replica signs every claim.
+// askSigner asks a member to sign. A Byzantine replica signs the forged claims, and refuses the true ones.
 func (c *simClient) askSigner(member int, q *message.Certify, p *proof) {
 	h := c.w.hosts[c.epochs.Members().At(member).ID]
 	c.w.links.send(c.linkEnd, h.at, q, action{run: func() {
@@ -51,16 +62,36 @@ func (c *simClient) askSigner(member int, q *message.Certify, p *proof) {
 		}
 		reply, refusal := h.app.Table().Certify(c.key, q)
 		signed := message.Result{Seq: reply.Seq, Request: reply.Request, Value: message.ResultDigest(reply.Result)}
-		if h.liar != nil {
+		switch {
+		case h.liar != nil && p.k == nil:
 			signed, refusal = p.claim, 0
+		case h.liar != nil:
+			refusal = message.RefusalForgotten
+		case p.k != nil && refusal != message.RefusalUnexecuted && (refusal != 0 || !p.states(&signed)):
+			c.checkUnsigned(h, p)
 		}
 		c.w.links.send(h.at, c.linkEnd, &signed, action{run: func() { c.onSigned(h.id, p, &signed, refusal) }})
 	}})
 }
 
+// checkUnsigned checks why a replica does not sign a true claim. It may have started from a later session table, have dropped
+// the reply, or have computed another result. Having lagged is no reason.
+func (c *simClient) checkUnsigned(h *host, p *proof) {
+	cached := h.app.Table().Judge(&message.Request{Client: c.key, Session: p.session, Number: p.number, Awaited: p.number})
+	if !h.faulty && h.app.loaded < p.claim.Seq && cached.Cached && message.ResultDigest(cached.Reply.Result) == p.claim.Value {
+		c.w.fail("X3", fmt.Sprintf("replica %d has executed request %d of client %d and has its result, but does not sign it", h.at, p.number, c.id))
+	}
+	p.lost = true
+}
+
+// awaitsProof reports whether the client still collects a proof that the correct replicas can give.
+func (c *simClient) awaitsProof() bool {
+	return slices.ContainsFunc(c.proofs, func(p *proof) bool { return !p.lost })
+}
+
 // onSigned counts a signature or a refusal. No proof of a forged claim may become complete.
 func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result, refusal message.Refusal) {
-	right := refusal == 0 && m.Seq == p.claim.Seq && m.Request == p.claim.Request && m.Value == p.claim.Value
+	right := refusal == 0 && p.states(m)
 	if right && !slices.Contains(p.signers, from) {
 		p.signers = append(p.signers, from)
 	}
@@ -75,9 +106,17 @@ func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result
 	default:
 		c.caller.Signed(p.k, c.index(from), right)
 	}
+	if p.failed() && !p.lost && !c.w.sc.Beyond {
+		c.w.fail("X3", fmt.Sprintf("client %d gets no proof for request %d: %s", c.id, p.number, c.caller.Why(p.k)))
+	}
 	c.w.Sometimes(resultProven, complete)
 	c.releaseProofs(func(o *proof) bool { return o == p && complete || o.failed() })
 	c.turn()
+}
+
+// states reports whether a RESULT says what the proof claims.
+func (p *proof) states(m *message.Result) bool {
+	return m.Seq == p.claim.Seq && m.Request == p.claim.Request && m.Value == p.claim.Value
 }
 
 func (p *proof) failed() bool { return p.k.Err() != nil }

@@ -476,4 +476,7 @@ var all = []Bug{
 	{ID: "M633", Class: Medium, Layer: Core, Rule: "N9", What: "one member that trickles its answer keeps all pulls from timing out"},
 	{ID: "M640", Class: Medium, Layer: Message, Rule: "V4", What: "the signatures of the reports in a NEW-VIEW are not verified"},
 	{ID: "M641", Class: Medium, Layer: Message, Rule: "F3", What: "a request for a feature level needs no more than one confirmation"},
+	{ID: "M642", Class: Medium, Layer: Exec, Rule: "X3", What: "a replica cannot sign the results of a block that is old when it executes it"},
+	{ID: "M643", Class: Medium, Layer: Core, Rule: "X2 N6", What: "a replica sends no replies for a block once f+1 others are one interval ahead"},
+	{ID: "M644", Class: Directed, Layer: Client, Rule: "X2", What: "a member's \"forgotten\" erases the result that it has sent"},
 }

@@ -169,8 +169,8 @@ func TestSeededBugs(t *testing.T) {
 		}
 	}
 	t.Run("early change replays", testEarlyChangeReplays)
-	simulated := []string{"M587", "M632"}                                               // adversary/sim finds them
-	inParts := []string{"M195", "M500", "M554", "M555", "M557", "M558", "M608", "M633"} // the packages in internal find them
+	simulated := []string{"M587", "M632"}                                                       // adversary/sim finds them
+	inParts := []string{"M195", "M500", "M554", "M555", "M557", "M558", "M608", "M633", "M643"} // the packages in internal find them
 	bugtest.Find(t, bug.Core, tests, slices.Concat(traced, simulated, inParts)...)
 }
 

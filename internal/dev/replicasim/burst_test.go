@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -190,10 +191,14 @@ func (s spender) doAll(ctx context.Context, ops [][]byte) {
 
 func (s spender) doCertified(ctx context.Context, ops [][]byte) {
 	c, op := s.cluster, ops[0]
+	starts := c.starts.Load()
 	proof, err := s.client.DoCertified(ctx, op)
 	unproven, _ := errors.AsType[*client.UnprovenError](err)
 	switch {
 	case unproven != nil:
+		if c.starts.Load() == starts && c.signsAll() && strings.Contains(err.Error(), "no longer has") {
+			c.fail("proof", "no replica has restarted, but operation %x has no proof: %v", op, err)
+		}
 		c.endCall(reachUnproven, op, unproven.Result, nil)
 	case err != nil:
 		s.resolve(reachProof, op, nil, err)
@@ -201,6 +206,11 @@ func (s spender) doCertified(ctx context.Context, ops [][]byte) {
 		c.checkProof(proof.Bytes(), op, proof.Result())
 		c.endCall(reachProof, op, proof.Result(), nil)
 	}
+}
+
+// signsAll reports whether only a restart can make a replica refuse to sign a result (spec X3).
+func (c *cluster) signsAll() bool {
+	return c.config.Replies == ampleCache && !c.config.Changes && !strings.Contains(c.config.Behaviour, "mutate")
 }
 
 // resolve ends a call once its outcome is known. It interrupts Resolve often, which must not change that outcome.

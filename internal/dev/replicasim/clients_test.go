@@ -75,7 +75,7 @@ func (c *cluster) connectClients() {
 func (c *cluster) connect(i int, certs []message.EpochCert) *client.Client {
 	key := c.key(i)
 	cl, err := client.New(client.Config{
-		Genesis: c.genesis, Epochs: certs, Key: clientKey{key, c}, Home: c.homeOf(i), Logger: c.logger(),
+		Genesis: c.genesis, Epochs: certs, Key: clientKey{key, c}, Home: c.homeOf(i), Logger: c.logger(), QuorumProofs: i == firstSpenderKey+1,
 		Connect: func(h transport.Handler, up func(transport.Peer)) (client.Endpoint, error) {
 			e, err := c.network.JoinClient(key.Public(), transport.Config{Members: c.members, Override: c.overrideOf, Handler: c.spenders.hinder(i, h), OnUp: up})
 			return clientEndpoint{e, c}, err

@@ -45,6 +45,7 @@ type cluster struct {
 	installs   int           // downloads that replicas have completed
 	readers    uint64        // that have begun
 	skew       atomic.Int64  // the time between the arrivals of a read at consecutive replicas
+	starts     atomic.Int64  // of processes
 	greedy     atomic.Bool   // see greed
 	byKey      sync.Map      // the machines
 	wake       chan struct{} // tells the operator that something has happened

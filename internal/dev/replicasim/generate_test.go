@@ -41,6 +41,9 @@ func generate(seed uint64, changes bool) schedule {
 	if g.percent(80) { // most faults are interesting only once the log has been compacted
 		s.actions = append(s.actions, action{Do: "load", N: g.config.Interval*4 + 4 + g.IntN(16)})
 	}
+	if g.config.App == appDurable { // without snapshots, its first session table comes after block 128
+		s.actions = append(s.actions, action{Do: "load", N: 100})
+	}
 	episodes := 3 + g.IntN(12)
 	for i := range episodes {
 		if changes && i == episodes/3 { // each schedule plans a change, and most of its faults come afterwards

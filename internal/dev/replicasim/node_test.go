@@ -103,6 +103,7 @@ func (n *node) start() (*process, error) {
 	c := n.cluster
 	p := &process{node: n, again: n.again, faults: len(n.disk.Faults()), killed: make(chan struct{}), ended: make(chan struct{})}
 	n.process.Store(p)
+	c.starts.Add(1)
 	prog := n.program
 	cfg := pbft.Config{
 		Genesis: c.genesis, Self: message.ReplicaID(n.id), Key: n.signer(), Connect: p.connect, Logger: c.logger(), Workers: 1,

@@ -21,6 +21,7 @@ import (
 const (
 	heavyBytes = exec.SharedBytes * 2 / 3 // a client gets one such operation into a block, and all clients two
 	longBytes  = 1000                     // exceeds the allowance of an operation without padding
+	ampleCache = 1 << 20                  // keeps all results that clients await
 )
 
 // Each of these milestones is an outcome of an operation that was postponed.
@@ -119,7 +120,7 @@ func generateBursts(seed uint64) schedule {
 	c := &s.config
 	c.Bursts = true
 	c.Level = pick[uint32](g, 0, message.BudgetLevel-1, message.BudgetLevel, message.BudgetLevel)
-	c.Replies = pick(g, 1, 4, 4, 16) * longBytes // the smallest cache keeps no long result
+	c.Replies = pick(g, longBytes, 4*longBytes, 4*longBytes, 16*longBytes, ampleCache, ampleCache) // the smallest keeps no long result
 	c.Hold, c.Sessions, c.Crowd = nil, 0, 0
 	if c.App == appDurableSnapshotter && g.percent(50) {
 		c.useStore()

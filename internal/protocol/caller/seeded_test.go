@@ -27,5 +27,6 @@ func TestSeededBugs(t *testing.T) {
 		"M530": "TestOnlyTheHomeIsTrusted",
 		"M531": "TestTrustFollowsTheKey",
 		"M615": "TestExpiredSession",
+		"M644": "TestResultOutlastsForgetting",
 	}, "M580", "M581") // adversary/sim finds these
 }

@@ -151,9 +151,22 @@ func TestResumedBlocksAreRecorded(t *testing.T) {
 	require.Equal(t, recorded[:3], recorded[3:])
 }
 
-// If each block is a checkpoint, only every 128th gets a session table, whose size clients decide (spec X7).
-func TestTablesAreSpacedAtIntervalOne(t *testing.T) {
-	for interval, want := range map[message.Seq]int{1: 2, 2: 150} {
+// A replica that has resumed can still sign the results of the blocks after its session table (spec X3, X7).
+func TestResumedResultsCanBeSigned(t *testing.T) {
+	r := opened(t)
+	q := operation(alice, 1, "a")
+	r.execute(q)
+
+	_, err := r.resume()
+
+	require.NoError(t, err)
+	_, refusal := r.Table().Certify(q.Client, &message.Certify{Session: q.Session, Number: q.Number, Request: q.Digest(r.cfg.Cluster)})
+	require.Zero(t, refusal)
+}
+
+// At any interval, at most one block in 128 gets a session table, whose size clients decide (spec X7).
+func TestTablesAreSpacedAtEveryInterval(t *testing.T) {
+	for interval, want := range map[message.Seq]int{1: 2, 2: 2, 3: 2, 7: 2, 64: 2, 100: 2, 128: 2, 150: 2, 300: 1} {
 		r := start(t, func(cfg *exec.Config) { cfg.Interval = interval })
 		due := 0
 

@@ -80,7 +80,7 @@ func TestFailedBlockIsNotReported(t *testing.T) {
 	}
 }
 
-// Only a client's single operation in a recent block needs its digest, with which its result is signed (spec X3).
+// Only a client's single operation needs its digest, with which its result is signed. It gets one in an old block too (spec X3).
 func TestRequestDigestsAreKeptForSigning(t *testing.T) {
 	r := opened(t)
 	signable := operation(alice, 1, "a")
@@ -93,10 +93,11 @@ func TestRequestDigestsAreKeptForSigning(t *testing.T) {
 
 	r.execute(signable, operation(alice, 1, "duplicate"), bundle(alice, 2, "b"), operation(self, 1, "c"))
 	require.Equal(t, []message.Digest{signable.Digest(r.cfg.Cluster), {}, {}, {}}, digests())
-	old := r.decide(operation(alice, 3, "d"))
+	late := operation(alice, 3, "d")
+	old := r.decide(late)
 	old.Old = true
 	require.NoError(t, r.Apply(old, nil, nil))
-	require.Equal(t, []message.Digest{{}}, digests())
+	require.Equal(t, []message.Digest{late.Digest(r.cfg.Cluster)}, digests())
 }
 
 // A replica that executes its log again must reach both digests of a stable checkpoint of its generation (spec C2, C6).

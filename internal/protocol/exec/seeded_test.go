@@ -12,5 +12,6 @@ import (
 func TestSeededBugs(t *testing.T) {
 	bugtest.Find(t, bug.Exec, map[string]string{
 		"M341": "TestForgetWaitsForStateAndTable", "M614": "TestResumeRepeatsTheCheckpoints", "M631": "TestNoSignatureForALaterEpoch",
+		"M642": "TestRequestDigestsAreKeptForSigning",
 	}, "M584", "M585", "M586", "M626") // adversary/sim finds these
 }

@@ -67,7 +67,7 @@ func (n *Node) Config(app interface{ Digest() message.Digest }, execute func(exe
 	bound.Resolve(app)
 	return exec.Config{
 		App:     bound,
-		Cluster: n.Door.Cluster(), Members: n.Door.Members(), Key: n.Key.Public(), Interval: Interval,
+		Cluster: n.Door.Cluster(), Members: n.Door.Members(), Key: n.Key.Public(), Interval: Interval, TableEvery: Interval,
 	}
 }
 

@@ -113,21 +113,23 @@ func TestCopiesGoOnlyToPeers(t *testing.T) {
 	require.Equal(t, []kernel.Outgoing{{To: 1, Msg: m, Copy: true}}, r.Kernel.Drain().Send)
 }
 
-// Spec N6, X2: only the STATUS of a peer in the same epoch counts toward the weak quorum that makes a block old.
+// Spec N6, X2: a block is old if a weak quorum is a whole window ahead. Only the STATUS of a peer in the same epoch counts.
 func TestWhichStatusMakesABlockOld(t *testing.T) {
 	for name, tc := range map[string]struct {
 		from  int
 		epoch message.Epoch
+		short message.Seq // of a window
 		old   bool
 	}{
 		"a peer's":         {from: 2, old: true},
 		"its own":          {from: 3},
 		"of another epoch": {from: 2, epoch: 1},
+		"within a window":  {from: 2, short: 1},
 	} {
 		r := newBackup(t)
-		r.Receive(1, &message.Status{Decided: 1 + r.Interval})
+		r.Receive(1, &message.Status{Decided: 1000 * r.Interval})
 
-		r.Receive(tc.from, &message.Status{Epoch: tc.epoch, Decided: 1 + r.Interval})
+		r.Receive(tc.from, &message.Status{Epoch: tc.epoch, Decided: 1 + 2*r.Interval - tc.short})
 		r.Decide(parttest.Operation(1, 1, 0))
 
 		require.Equal(t, tc.old, r.Turn().Execute[0].Old, name)

@@ -212,7 +212,14 @@ func (c *Kernel) dispatch() {
 		c.dispatched++
 		c.out.Execute = append(c.out.Execute, Decided{
 			Block: message.Block{Header: n.header, Payload: n.payload}, Parent: n.parent, Point: n.point,
-			Old: c.power(func(i int) bool { return c.reports[i].decided >= n.point.Seq+c.cfg.Interval }) >= c.sys.Weak(),
+			Old: c.isOld(n.point.Seq),
 		})
 	}
+}
+
+// isOld reports whether a weak quorum has decided a whole window beyond block s. A correct member is among them, and no
+// window reaches that far before f+1 correct members have executed s. The first f+1 to do so cannot have found it old, so
+// its clients need no reply from this replica. A smaller lead shows no such thing, whatever the interval (spec N6, X2).
+func (c *Kernel) isOld(s message.Seq) bool {
+	return c.power(func(i int) bool { return c.reports[i].decided >= s+2*c.cfg.Interval }) >= c.sys.Weak()
 }
