@@ -216,7 +216,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 		{"unknown flag", nil, []string{"bench", "--clinets", "4"}, []string{"--clinets", "twothirds bench --help"}},
 		{"bad class", nil, []string{"bench", "--class", "D"}, []string{"A (multi-process), B (single-process) or C (simulated)"}},
 		{"no place for results", nil, []string{"bench", "--out", node}, []string{node}},
-		{"a gateway's config", nil, []string{"node", "--bootstrap", "--config", filepath.Join(net, "gateway", "gateway.toml")}, []string{"log is missing", "is a replica's node.toml"}},
+		{"a gateway's config", nil, []string{"node", "--bootstrap", "--config", filepath.Join(net, "gateway", "gateway.toml")}, []string{`unknown key "timeout"`, "is a replica's node.toml"}},
 		{"ports that overlap", nil, []string{"testnet", "--replicas", "101", "--out", filepath.Join(dir, "x")}, []string{"--port", "--admin-port"}},
 		{"no interval", nil, []string{"testnet", "--interval", "0", "--out", filepath.Join(dir, "x")}, []string{"--interval"}},
 	} {
