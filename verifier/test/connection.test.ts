@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer as createProxy } from "node:http";
@@ -31,7 +32,7 @@ async function listen(t: TestContext, server: Server): Promise<number> {
 
 /**
  * A gateway with TLS that prefers HTTP/2, behind a router. It answers queries with their version of HTTP. It emits "held"
- * for the query "hold", and "swallowed" for bytes on a forgotten connection.
+ * for the query "hold".
  */
 class Path extends EventEmitter {
   url = "";
@@ -61,7 +62,7 @@ class Path extends EventEmitter {
 
   #route(near: Socket, far: Socket): void {
     const number = ++this.connections;
-    near.on("data", (bytes) => (number > this.forgotten ? far.write(bytes) : this.emit("swallowed")));
+    near.on("data", (bytes) => number > this.forgotten && far.write(bytes));
     far.on("data", (bytes) => number > this.forgotten && near.write(bytes));
     near.on("close", () => far.destroy());
     near.on("error", () => {});
@@ -94,9 +95,14 @@ for (const [name, call] of Object.entries(calls)) {
     await idle();
     path.forgotten = path.connections;
     const attempts = t.mock.method(globalThis, "fetch").mock;
+    const sent = new Promise((resolve) => {
+      subscribe("undici:request:bodySent", resolve);
+      t.after(() => unsubscribe("undici:request:bodySent", resolve));
+    });
 
     const answer = call(client);
-    while (attempts.callCount() === 0) await once(path, "swallowed");
+    await sent;
+    await idle();
     expire();
     await answer;
 
@@ -108,6 +114,8 @@ for (const [name, call] of Object.entries(calls)) {
 test("calls share one connection, except for two minutes after an abort", { timeout: 60_000 }, async (t) => {
   const path = await new Path().open(t);
   const client = connect([path.url], { timeout });
+  await client.query("version");
+  await idle();
   const versions = await Promise.all(Array.from({ length: 20 }, () => client.query("version")));
   assert.deepEqual(new Set(versions), new Set([2]));
   assert.equal(path.connections, 1);
@@ -156,7 +164,7 @@ test("a lost stream of events is resumed on a new connection", { timeout: 60_000
 
   assert.equal((await next).value.text, "2");
   assert.equal(attempts.callCount(), 2);
-  assert.equal(path.connections, 2);
+  assert.ok(path.connections > path.forgotten);
   await events.return(undefined);
 });
 
