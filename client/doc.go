@@ -103,9 +103,10 @@
 // # Faulty replicas
 //
 // A reply counts only for the request whose digest it carries, and only for the replica on whose authenticated link it
-// arrived. Each replica has one vote per request, which is its latest reply. Replies match if they are equal in
-// everything but the sender (spec X2). Up to f Byzantine replicas can therefore neither get a false result accepted nor
-// block the true one. With fewer than four replicas f is 0, and a single reply is trusted.
+// arrived. Each replica has one vote per request: its latest result, even if it has since forgotten that, or else its latest
+// reply. Replies match if they are equal in everything but the sender (spec X2). Up to f Byzantine replicas can therefore
+// neither get a false result accepted nor block the true one. With fewer than four replicas f is 0, and a single reply
+// is trusted.
 //
 // A request goes to the primary first, and to all replicas if it times out (Castro and Liskov, section 4.1). If the
 // client measures a lower latency through a backup, it sends to that too. It probes the others from time to time, and

@@ -228,7 +228,7 @@ func (m *Machine) save() error {
 	return err
 }
 
-// Applied implements pbft.Durable. The engine calls it at each checkpoint, and the state becomes durable then.
+// Applied implements pbft.Durable. The engine calls it about every 128 blocks, and the state becomes durable then.
 func (m *Machine) Applied() (seq message.Seq, err error) {
 	err = m.locked(func() error { // after a failure, the state may not be that of any block
 		if seq = m.seq; seq == m.saved.seq {

@@ -2,7 +2,7 @@
 // The application cannot store them for the adapter.
 //
 // A journal consists of two logs. One has consecutive heights, each of which is durable before the application commits
-// it. The other has the engine's meta of each block, and the adapter's state as of the last checkpoint. After a crash
+// it. The other has the engine's meta of each block, and the adapter's state as of a recent checkpoint. After a crash
 // the engine executes the blocks since that checkpoint again, and the adapter answers them from the heights.
 package journal
 

@@ -15,22 +15,31 @@ func Beside(genesisFile, name string) (shared, own string) {
 	return filepath.Join(filepath.Dir(genesisFile), name), strings.TrimSuffix(genesisFile, ".toml") + "." + name
 }
 
-// Neighbours returns the geneses of other clusters in the directory of a genesis.
-func Neighbours(genesisFile string, g *message.Genesis) (others []message.Genesis) {
+// neighbours returns the geneses of other clusters in the directory of a genesis. The cluster from which this one was
+// restored is none of them, because it runs no more.
+func neighbours(genesisFile string, g *message.Genesis) (others []message.Genesis) {
 	cluster, _, _ := g.Cluster()
-	dir := filepath.Dir(genesisFile)
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		if filepath.Ext(path) != ".toml" || configfile.CheckRegular(path) != nil {
-			continue
-		}
+	for _, path := range filesBeside(genesisFile, ".toml") {
 		other, _, err := Read(path, nil, nil)
-		if id, _, _ := other.Cluster(); err == nil && id != cluster {
+		id, _, _ := other.Cluster()
+		if err == nil && id != cluster && (g.Origin == nil || id != g.Origin.Cluster) {
 			others = append(others, other)
 		}
 	}
 	return others
+}
+
+// filesBeside returns the regular files in the directory of a genesis whose names have a suffix.
+func filesBeside(genesisFile, suffix string) (paths []string) {
+	dir := filepath.Dir(genesisFile)
+	entries, _ := os.ReadDir(dir) // then only the files with known names are found
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if strings.HasSuffix(path, suffix) && configfile.CheckRegular(path) == nil {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // Exists reports whether there is, or may be, a file at a path.

@@ -31,10 +31,9 @@ func (x *Call) diverged(q *quorum.System, from int, power uint64) bool {
 	for x.results[from] != nil {
 		from++
 	}
-	about := func(v *vote) bool { return int(v.part) <= from && from < int(v.to) }
 	total := uint64(0)
 	for i := range x.votes {
-		if about(&x.votes[i]) {
+		if x.votes[i].covers(from) {
 			total += q.Power(int(x.votes[i].member))
 		}
 	}
@@ -43,7 +42,7 @@ func (x *Call) diverged(q *quorum.System, from int, power uint64) bool {
 	}
 	var list []answer
 	for i := range x.votes {
-		if v := &x.votes[i]; about(v) {
+		if v := &x.votes[i]; v.covers(from) {
 			list = without(list, int(v.member)) // a member that splits its results in several ways still has one vote
 			list = append(list, answer{member: int(v.member), content: v.content})
 		}

@@ -38,6 +38,15 @@ func (x *Call) postponedPart(r *message.Reply) (from, to int, ok bool) {
 	return int(p.Executed), len(x.ops), ok
 }
 
+// lostBefore reports whether a reply is a postponement whose member has forgotten the results before it.
+func (x *Call) lostBefore(r *message.Reply) bool {
+	if r.Code != message.ReplyPostponed {
+		return false
+	}
+	p, _ := message.ParsePostponement(r.Result, x.req.Count())
+	return p.Forgotten
+}
+
 // fillPostponed is fill for a ReplyPostponed.
 func (x *Call) fillPostponed(r *message.Reply, from, to int) {
 	p, _ := message.ParsePostponement(r.Result, to) // part has checked it

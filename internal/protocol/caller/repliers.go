@@ -123,7 +123,7 @@ func (c *Caller) rateRepliers(x *Call, truth *vote, now clock.Instant) {
 		case v != nil && v.content == truth.content:
 			r.rate(i, min(v.at.Sub(first), c.lagMax()))
 			m.heard, m.owed = true, debt{}
-		case v != nil && v.hasResults():
+		case v != nil && v.hasResults() && !truth.forgets():
 			c.distrust(i)
 		default:
 			r.rate(i, min(now.Sub(first), c.lagMax()))

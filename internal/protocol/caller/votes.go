@@ -20,39 +20,48 @@ type vote struct {
 	part, to uint16 // it has the results of the operations in [part, to)
 	code     message.ReplyCode
 	partial  bool // see leavesQueries
+	lost     bool // a postponement that stands for forgotten results, which the range includes
 	content  message.Digest
 	at       clock.Instant // when it first arrived
 }
 
 func (v vote) isOutcome() bool { return v.code != message.ReplyBusy }
 
-func (v vote) hasResults() bool { return v.part < v.to }
+func (v vote) hasResults() bool { return v.part < v.to && !v.lost }
+
+// covers reports whether a vote has the result of an operation.
+func (v vote) covers(at int) bool { return v.hasResults() && int(v.part) <= at && at < int(v.to) }
 
 // forgets reports whether a reply says that the member no longer has the results, or cannot send them.
 func (v vote) forgets() bool {
-	return v.code == message.ReplyForgotten || v.code == message.ReplyExpired
+	return v.lost || v.code == message.ReplyForgotten || v.code == message.ReplyExpired
 }
 
 // record stores a member's vote and returns the voting power of the matching votes that count.
 //
-// A reply without results does not count while its member's results may still get a match. Once a quorum has sent that reply,
-// the members that are left may all be faulty, so the call must not wait for them.
-func (x *Call) record(q *quorum.System, v vote) uint64 {
+// A reply without results does not count while its member's results may still get a match. The call waits for that only from
+// members that it can reach, and not once a quorum has sent that reply, because the others may all be faulty.
+func (c *Caller) record(x *Call, v vote) uint64 {
 	x.store(v)
+	q := c.members.Quorums()
 	var all, held uint64
 	for _, o := range x.votes {
 		if o.content != v.content {
 			continue
 		}
 		all += q.Power(int(o.member))
-		if !o.hasResults() && x.holdsMissing(o.member) {
+		if !o.hasResults() && x.holdsMissing(int(o.member)) {
 			held += q.Power(int(o.member))
 		}
 	}
-	if all >= q.Quorum() || x.answers != nil { // results that differ are no longer counted here
-		return all
+	awaited := func(i int) bool {
+		said := slices.ContainsFunc(x.votes, func(o vote) bool { return int(o.member) == i && o.content == v.content })
+		return !said && c.route.members[i].linked && !c.route.members[i].down
 	}
-	return all - held
+	if held > 0 && all < q.Quorum() && c.power(awaited) > 0 {
+		return all - held
+	}
+	return all
 }
 
 // store adds a vote, in place of the one that it supersedes. Only results supersede results.
@@ -69,9 +78,12 @@ func (x *Call) store(v vote) {
 }
 
 // holdsMissing reports whether a member has sent the first result that the call lacks.
-func (x *Call) holdsMissing(member uint16) bool {
-	first := uint16(x.firstMissing())
-	return slices.ContainsFunc(x.votes, func(v vote) bool { return v.member == member && v.part <= first && first < v.to })
+func (x *Call) holdsMissing(member int) bool {
+	first := x.firstMissing()
+	if x.answers != nil {
+		return slices.ContainsFunc(x.answers[first], func(s answer) bool { return s.member == member })
+	}
+	return slices.ContainsFunc(x.votes, func(v vote) bool { return int(v.member) == member && v.covers(first) })
 }
 
 // voteOf returns a member's vote on the results that begin with some operation, or nil. A vote with results precedes one

@@ -10,6 +10,13 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
+// reachAll marks the links to all members as up, without the retransmissions that LinkUp causes.
+func (b *bench) reachAll() {
+	for i := range b.route.members {
+		b.route.members[i].linked = true
+	}
+}
+
 // The client accepts a result exactly when f+1 members have sent it, whatever they have said since. It accepts another outcome
 // from f+1 members that have not sent the result, or from a quorum (spec X2). The test tries every sequence of four replies,
 // each from any member with any of three answers, against a literal implementation of the rule.
@@ -29,6 +36,7 @@ func TestEveryOrderOfReplies(t *testing.T) {
 		kinds := len(powers) * answers
 		for code := range kinds * kinds * kinds * kinds {
 			b, x := base.again().opened()
+			b.reachAll()
 			sent := map[int]bool{} // the members that have sent the result
 			said := map[int]int{}  // the newest other answer of each member
 			want := -1
@@ -84,6 +92,7 @@ func TestEveryOrderOfReplies(t *testing.T) {
 func TestResultOutlastsForgetting(t *testing.T) {
 	for _, code := range []message.ReplyCode{message.ReplyForgotten, message.ReplyExpired} {
 		b, x := opened(t, config(1, 1, 1, 1))
+		b.reachAll()
 		b.answer(0, done(x, "result"))
 		b.answer(0, coded(x, code))
 		b.answer(3, coded(x, code)) // it is faulty, or its reply was lost
@@ -95,6 +104,38 @@ func TestResultOutlastsForgetting(t *testing.T) {
 		require.Equal(t, "result", string(x.results[0]))
 		require.Zero(t, b.reports[0].Disagreed+b.reports[3].Disagreed)
 	}
+}
+
+// In a bundle that was executed in part, a member says that it has forgotten the results with its postponement (spec X2, X15).
+func TestResultOutlastsAForgetfulPostponement(t *testing.T) {
+	b, x := alone(t, "a", "b")
+	b.reachAll()
+	gone := postponed(x, message.Postponement{Executed: 1, Forgotten: true})
+	b.answer(0, part(x, 0, "A"))
+	b.answer(0, gone)
+	b.answer(3, gone)
+
+	b.answer(1, part(x, 0, "A"))
+	b.answer(1, gone)
+
+	require.Equal(t, []outcome{{result: []byte("A")}}, x.earlier)
+	require.Zero(t, b.reports[0].Disagreed+b.reports[3].Disagreed)
+}
+
+// A client may reach only f+1 members. It does not wait for the others to send a result (spec X2).
+func TestForgottenEndsTheCallIfNobodyElseCanAnswer(t *testing.T) {
+	b, x := opened(t, config(1, 1, 1, 1))
+	b.reachAll()
+	b.LinkDown(3, b.now)
+	b.answer(0, done(x, "result"))
+	b.answer(0, coded(x, message.ReplyForgotten))
+	b.answer(1, coded(x, message.ReplyForgotten))
+	require.False(t, isSettled(x))
+
+	b.LinkDown(2, b.now)
+	b.answer(1, coded(x, message.ReplyForgotten))
+
+	require.ErrorIs(t, x.err, ErrForgotten)
 }
 
 // A member that has sent the result has not contradicted those that have forgotten it (spec X2).
@@ -113,6 +154,7 @@ func TestForgottenContradictsNoResult(t *testing.T) {
 // which may be faulty (spec X2, Q4).
 func TestQuorumThatHasForgottenEndsTheCall(t *testing.T) {
 	b, x := opened(t, config(1, 1, 1, 1))
+	b.reachAll()
 	b.answer(0, done(x, "one"))
 	b.answer(1, done(x, "another"))
 	b.answer(0, coded(x, message.ReplyForgotten))

@@ -96,8 +96,10 @@ func commentOut(text string, keys []string) string {
 			continue
 		}
 		prefix := ""
-		if slices.ContainsFunc(keys, func(key string) bool { return values[key] != nil }) {
-			prefix = "# Before the restore: "
+		for key := range values {
+			if slices.Contains(keys, strings.ToLower(key)) {
+				prefix = "# Before the restore: "
+			}
 		}
 		out.WriteString(prefix + strings.Join(statement, prefix))
 		statement = nil

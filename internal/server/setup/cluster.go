@@ -91,7 +91,7 @@ func (c *Cluster) SaveIf(confirm func() error) (string, error) {
 	if saved, err := c.isSaved(path); saved || err != nil { // another process may have saved more meanwhile
 		return path, err
 	}
-	text := fmt.Sprintf("# The changes of members up to epoch %d. Keep this file beside genesis.toml.\n"+
+	text := fmt.Sprintf("# The changes of members up to epoch %d. Keep this file beside the genesis.\n"+
 		"# A replica that uses it keeps it current. Elsewhere, run 'twothirds member list --save'.\n%s", c.Epochs.Epoch(), historyText(c.Epochs))
 	return path, replaceFile(path, text)
 }

@@ -52,16 +52,43 @@ func (r *resident) write(name, text string) {
 func TestNeighboursSaveTheirOwnEpochs(t *testing.T) {
 	dir := t.TempDir()
 	staging := settle(t, dir, "staging.toml")
-	production := settle(t, dir, "genesis.toml")
+	production := settle(t, dir, "production.toml")
 
 	require.Equal(t, "staging.epochs.toml", staging.change())
 	require.Zero(t, production.read().Epochs.Epoch())
-	require.Equal(t, "genesis.epochs.toml", production.change())
-	require.Equal(t, "genesis.epochs.toml", production.change())
+	require.Equal(t, "production.epochs.toml", production.change())
+	require.Equal(t, "production.epochs.toml", production.change())
 
 	require.EqualValues(t, 1, staging.read().Epochs.Epoch())
 	require.EqualValues(t, 2, production.read().Epochs.Epoch())
 	require.NoFileExists(t, filepath.Join(dir, "epochs.toml"))
+}
+
+// Guides and scripts copy the epochs.toml beside a genesis.toml, so a neighbour must not leave that file stale.
+func TestUsualGenesisKeepsTheUsualFile(t *testing.T) {
+	dir := t.TempDir()
+	staging := settle(t, dir, "staging.toml")
+	usual := settle(t, dir, "genesis.toml")
+
+	require.Equal(t, "epochs.toml", usual.change())
+
+	require.Zero(t, staging.read().Epochs.Epoch())
+	require.Equal(t, "staging.epochs.toml", staging.change())
+}
+
+func TestEpochsOutlastARenamedGenesis(t *testing.T) {
+	dir := t.TempDir()
+	other := settle(t, dir, "production.toml")
+	r := settle(t, dir, "staging.toml")
+	r.change()
+	other.change()
+	other.change()
+
+	renamed := filepath.Join(dir, "old-genesis.toml")
+	require.NoError(t, os.Rename(r.file, renamed))
+	r.file = renamed
+
+	require.EqualValues(t, 1, r.read().Epochs.Epoch())
 }
 
 func TestSharedEpochsStayWithTheirCluster(t *testing.T) {
@@ -90,6 +117,7 @@ func TestLongerOfTwoHistoriesCounts(t *testing.T) {
 
 	r.write("epochs.toml", historyText(r.chain.Replace(256, 1).Epochs))
 	require.EqualValues(t, 2, r.read().Epochs.Epoch())
+	require.Equal(t, filepath.Join(dir, "production.epochs.toml"), genesis.EpochsFile(r.file, &r.chain.Genesis), "it must not go stale")
 
 	r.write("epochs.toml", fmt.Sprintf("certificates = [%q, 'damaged']", genesis.FormatHistory(r.chain.Epochs)[0]))
 	_, err := ReadCluster(r.file)
@@ -114,23 +142,11 @@ func TestOverridesOfNeighbours(t *testing.T) {
 	r := settle(t, dir, "production.toml")
 	key := r.chain.Genesis.Members[0].Key
 	theirs := r.chain.Replace(128, 1).Epochs.Members().At(0).Key
-	staging := filepath.Join(dir, "genesis.toml")
-	member := genesis.Member{Key: crypto.FormatPublic(theirs), Power: 1, Address: "127.0.0.1:7100"}
-	require.NoError(t, Write(staging, genesis.File{Interval: 1, Members: []genesis.Member{member}}))
-	mistake := overrideEntry(theirs, "portless")
 
-	r.write("addresses.toml", overrideEntry(key, "shared:1"))
+	r.write("addresses.toml", overrideEntry(theirs, "staging:1")+overrideEntry(key, "shared:1"))
 	require.Equal(t, "shared:1", r.read().AddressOf(key))
 
-	r.write("addresses.toml", mistake)
-	require.Empty(t, r.read().Overrides)
-	_, err := ReadCluster(staging)
-	require.Error(t, err)
-
-	r.write("addresses.toml", mistake+overrideEntry(key, "shared:1"))
-	_, err = ReadCluster(r.file)
-	require.Error(t, err, "its own override would be lost")
-
+	r.write("addresses.toml", overrideEntry(theirs, "portless"))
 	r.write("production.addresses.toml", overrideEntry(key, "own:1"))
 	require.Equal(t, "own:1", r.read().AddressOf(key))
 }

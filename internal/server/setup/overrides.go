@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/base/addrbook"
 	"github.com/twothirds-bft/twothirds/internal/base/configfile"
 	"github.com/twothirds-bft/twothirds/internal/base/genesis"
-	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
 )
 
@@ -40,29 +38,12 @@ type overriddenMember struct {
 	Address configfile.Address `toml:"address"`
 }
 
-// OverridesFile returns the path of the addresses.toml beside the genesis. Clusters can share that file, because its
-// entries name keys. A cluster has a file of its own if that exists, or if the shared one is a neighbour's and invalid.
+// OverridesFile returns the path of the addresses.toml beside the genesis, or of the cluster's own file if there is one.
+// Clusters can share the former, because its entries name keys.
 func (c *Cluster) OverridesFile() string {
 	shared, own := genesis.Beside(c.GenesisFile, "addresses.toml")
 	if genesis.Exists(own) {
 		return own
-	}
-	if _, err := readOverrides(shared); err == nil {
-		return shared
-	}
-	text, _ := configfile.Open(shared, configfile.Small)
-	listed := func(key transport.Peer) bool {
-		return bytes.Contains(bytes.ToLower(text), []byte(crypto.FormatPublic(key)))
-	}
-	for key := range c.Members {
-		if listed(key) {
-			return shared
-		}
-	}
-	for _, other := range genesis.Neighbours(c.GenesisFile, &c.Genesis) {
-		if slices.ContainsFunc(other.Members, func(m message.Member) bool { return listed(m.Key) }) {
-			return own
-		}
 	}
 	return shared
 }

@@ -123,7 +123,7 @@ func (f *diskFile) Write(p []byte) (int, error) {
 }
 
 // Preallocate does nothing. Pebble would reserve 9 MB for the log of even an empty state, and keep them after Close.
-// That would only speed up syncs, of which a replica needs one per checkpoint.
+// That would only speed up syncs, of which a replica needs one in about 128 blocks.
 func (f *diskFile) Preallocate(_, _ int64) error { return nil }
 
 func (f *diskFile) Sync() error     { return f.disk.write(f.File.Sync) }
