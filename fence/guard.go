@@ -197,6 +197,11 @@ func (g *Guard) save(token []byte) error {
 	if err := g.log.Sync(); err != nil {
 		return err
 	}
+	if log, ok := g.log.(*wal.Log); ok {
+		if path, newest := log.Missing(); newest {
+			return fmt.Errorf("%s has been deleted or replaced, so a restart would forget the token", path)
+		}
+	}
 	return g.log.Truncate(0)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -172,6 +173,22 @@ func TestDiskFails(t *testing.T) {
 	ran, err := try(g, c.grant(33))
 	require.NoError(t, err, "nobody came after it")
 	require.True(t, ran)
+}
+
+// Neither does a token that went into a deleted file.
+func TestDeletedDirectory(t *testing.T) {
+	c := newCluster(t, "locks")
+	dir := filepath.Join(t.TempDir(), "db.fence")
+	g := c.open(dir)
+	defer g.Close()
+	if err := os.RemoveAll(dir); err != nil {
+		t.Skip("this system deletes no open file")
+	}
+
+	ran, err := try(g, c.grant(33))
+
+	require.ErrorContains(t, err, "has been deleted")
+	require.False(t, ran)
 }
 
 // failingLog fails only one kind of call.

@@ -20,7 +20,7 @@ func (r *Replica) deleted(hasSnapshot bool) string {
 	}
 	r.lackedSegment = path != ""
 	if newest {
-		return fmt.Sprintf("%s has been deleted or replaced, so only this process still has the newest segment, with the replica's votes; "+
+		return fmt.Sprintf("%s has been deleted or replaced, so a restart would lose the replica's votes; "+
 			"do not stop it before you have followed %s", path, deletedRunbook)
 	}
 	if state := r.life.Measures.State(); path == "" && state != nil {

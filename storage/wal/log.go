@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twothirds-bft/twothirds/internal/base/presence"
 	"github.com/twothirds-bft/twothirds/storage"
@@ -32,6 +33,7 @@ type Log struct {
 
 	skipped []error      // damage that Open skipped
 	present presence.Set // the segments
+	sampled atomic.Pointer[sample]
 
 	// Used by the writer only.
 	synced   int64 // the file is durable up to here

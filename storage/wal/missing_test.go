@@ -223,3 +223,22 @@ func TestLookThatHangsDelaysNothing(t *testing.T) {
 		require.NoError(t, log.Close())
 	})
 }
+
+// An older copy that is written over the active segment keeps the file's identity, and is noticed all the same.
+func TestOverwrittenSegmentIsMissing(t *testing.T) {
+	log, err := Create(filepath.Join(t.TempDir(), "log"), Options{})
+	require.NoError(t, err)
+	defer log.Close()
+	appendEntries(t, log, 2)
+	old, err := os.ReadFile(log.activePath())
+	require.NoError(t, err)
+	requireNoneMissing(t, log)
+	appendEntries(t, log, 2)
+	requireNoneMissing(t, log)
+
+	require.NoError(t, os.WriteFile(log.activePath(), old, filePerm))
+	appendEntries(t, log, 5)
+
+	requireMissing(t, log, 1, true)
+	requireMissing(t, log, 1, true)
+}

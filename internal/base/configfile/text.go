@@ -80,7 +80,7 @@ func CheckRegular(name string) error {
 func Text(name string, b []byte) (string, error) {
 	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
 	text := strings.TrimLeft(string(decoded), "\ufeff") // concatenated files can have several
-	what := ""
+	var what string
 	switch {
 	case bytes.Contains(decoded, []byte{0}):
 		what = "found a zero byte, so the file is incomplete or not UTF-8; if it is UTF-16 without a byte-order mark, " +

@@ -27,7 +27,7 @@ type Set struct {
 	// Stat describes the file at a path. Unless the description is from package os, only deletions are noticed.
 	Stat func(path string) (fs.FileInfo, error)
 
-	files sync.Map // from a path to its *fs.FileInfo
+	files sync.Map // from a path to its *fs.FileInfo, which is nil after Spoil
 }
 
 // Add expects the file that is at a path now.
@@ -37,6 +37,13 @@ func (s *Set) Add(path string) {
 		info = nil
 	}
 	s.files.Store(path, &info)
+}
+
+// Spoil has an expected file count as replaced, although it is still at its path.
+func (s *Set) Spoil(path string) {
+	if expected, ok := s.files.Load(path); ok {
+		s.files.CompareAndSwap(path, expected, (*fs.FileInfo)(nil))
+	}
 }
 
 // Forget must be called before the owner removes or renames a file.
@@ -55,8 +62,8 @@ func (s *Set) Lacks(path string) bool {
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 	}
-	info := *expected.(*fs.FileInfo)
-	return info != nil && !os.SameFile(info, found)
+	info := expected.(*fs.FileInfo)
+	return info == nil || *info != nil && !os.SameFile(*info, found)
 }
 
 // Missing returns the last of the paths, in lexical order, that lack their files, or "".

@@ -160,7 +160,7 @@ func TestInterruptionLosesNothing(t *testing.T) {
 	longtest.Slow(t)
 	killed := errors.New("killed")
 	for steps := 0; ; steps++ {
-		h, left := usedHome(t, "self = 0\nagain = 2"), steps
+		h, left := usedHome(t, "self = 0\nAgain = 2"), steps
 		before := h.files()
 		h.change = func(step func() error) error {
 			left--

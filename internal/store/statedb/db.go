@@ -53,6 +53,7 @@ type DB struct {
 	lock    io.Closer
 	failure atomic.Pointer[error]
 	present presence.Set // the files of the open database
+	unread  unreadTables
 
 	pebble *pebble.DB
 	memory *memory // replaces pebble and batch in a test

@@ -5,9 +5,12 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"strings"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/twothirds-bft/twothirds/internal/base/limits"
 	"github.com/twothirds-bft/twothirds/internal/base/presence"
 )
 
@@ -31,11 +34,54 @@ type watchedFS struct {
 	vfs.FS
 
 	present *presence.Set
+	unread  *unreadTables
+}
+
+// unreadTables keeps new tables open until Pebble first reads them, which may be long after it has written them. A table that
+// was deleted before that would stop the replica, at the latest in the snapshot that is to save its state.
+type unreadTables struct {
+	mu    sync.Mutex
+	files map[string]vfs.File
+}
+
+// keep opens a table, as far as the descriptors allow.
+func (u *unreadTables) keep(path string) {
+	f, err := vfs.Default.Open(path)
+	if err != nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.files) >= limits.Descriptors().Tables/4 || u.files[path] != nil {
+		_ = f.Close()
+		return
+	}
+	u.files[path] = f
+}
+
+// take returns a table that the caller must close, or nil.
+func (u *unreadTables) take(path string) vfs.File {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f := u.files[path]
+	delete(u.files, path)
+	return f
+}
+
+// close must be called when Pebble has been closed.
+func (u *unreadTables) close() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, f := range u.files {
+		_ = f.Close()
+	}
+	clear(u.files)
 }
 
 // watch expects the files of the database that is about to be opened, and returns the file system for Pebble.
 func (d *DB) watch() vfs.FS {
-	w := watchedFS{d.fs, &d.present}
+	d.unread.files = map[string]vfs.File{}
+	w := watchedFS{d.fs, &d.present, &d.unread}
 	names, _ := d.fs.List(d.path(d.name)) // Pebble reports the error
 	for _, name := range names {
 		w.expect(d.fs.PathJoin(d.path(d.name), name))
@@ -47,6 +93,20 @@ func (w watchedFS) expect(path string) {
 	if neededName.MatchString(w.PathBase(path)) {
 		w.present.Add(path)
 	}
+	if w.FS == vfs.Default && strings.HasSuffix(path, ".sst") {
+		w.unread.keep(path)
+	}
+}
+
+func (w watchedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	f := w.unread.take(name)
+	if f == nil {
+		return w.FS.Open(name, options...)
+	}
+	for _, o := range options {
+		o.Apply(f)
+	}
+	return f, nil
 }
 
 // Create makes the directory again if it is gone. Pebble needs a new file after as little as 256 KiB of writes, and the
@@ -74,5 +134,8 @@ func (w watchedFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.
 
 func (w watchedFS) Remove(name string) error {
 	w.present.Forget(name)
+	if f := w.unread.take(name); f != nil {
+		_ = f.Close()
+	}
 	return w.FS.Remove(name)
 }

@@ -84,6 +84,17 @@ func TestDatabaseGoesOnWithoutItsFiles(t *testing.T) {
 	}
 }
 
+// Pebble opens the table that a compaction has written only when it first reads it, which a snapshot after the deletion may do.
+func TestTableThatWasNeverReadOutlastsItsDeletion(t *testing.T) {
+	d := openHere(t)
+	flushUpTo(t, d, 3)
+	require.NoError(t, d.pebble.Compact(t.Context(), []byte(firstKey), []byte("z"), false))
+
+	removeMatches(t, "app")
+
+	require.NoError(t, rangeAll(t, d))
+}
+
 func TestFilesThatWereThereAtOpenAreExpected(t *testing.T) {
 	require.NoError(t, openHere(t).Close())
 	d, err := Open("app", Options{})

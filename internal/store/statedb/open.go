@@ -233,6 +233,7 @@ func (d *DB) closeCurrent() (err error) {
 	defer g.end(&err)
 	d.awaitCommit()
 	defer d.present.Clear() // once Pebble adds no more files
+	defer d.unread.close()
 	d.scrub.stop()
 	d.filter.release()
 	d.streaming.Lock()
