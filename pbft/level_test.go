@@ -40,7 +40,11 @@ func TestLevelBeginsWithAQuorum(t *testing.T) {
 		holds[2] = false
 		c.restart(2)
 		later(time.Minute)
-		require.EqualValues(t, 8, c.reps[0].Status().Executed)
+		risen := c.reps[0].Status()
+		require.EqualValues(t, 3, risen.Level.Current)
+		require.LessOrEqual(t, risen.Executed, message.Seq(5+3*3), "each of three members may have its own request for a level ordered")
+		later(time.Minute)
+		require.Equal(t, risen.Executed, c.reps[0].Status().Executed)
 		c.blocks(0, 40)
 		c.restart(2)
 		c.blocks(2, 70)

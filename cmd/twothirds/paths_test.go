@@ -87,7 +87,7 @@ func TestBackupThroughPipes(t *testing.T) {
 	other := written(t)
 	text, err := os.ReadFile(other + "/genesis.toml")
 	require.NoError(t, err)
-	wide := strings.Join(strings.Split(string(text), ""), "\x00") + "\x00"
+	wide := "\xff\xfe" + strings.Join(strings.Split(string(text), ""), "\x00") + "\x00"
 	require.NoError(t, os.WriteFile(other+"/genesis.toml", []byte(wide), 0o600))
 	for dir, flag := range map[string]string{"next": "--out next", other: "--config " + other + "/replica0/node.toml"} {
 		says(t, 0, "backup restore b --genesis genesis.toml "+flag, checksum)

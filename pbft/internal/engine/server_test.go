@@ -89,7 +89,7 @@ func TestUnreadableBlocksGetNoAnswer(t *testing.T) {
 
 // The server keeps as many pulls of a member as that may have outstanding (spec N9).
 func TestWaitingPullsAreLimited(t *testing.T) {
-	for interval, want := range map[message.Seq]int{1: 32, 2: 8} {
+	for interval, want := range map[message.Seq]int{1: 32, 2: 32, 4: 16, 8: 8} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newQuartet(t, nil).syncer.server
 			s.cfg.Core.Interval = interval
