@@ -121,6 +121,7 @@ func (x *executor) observe(b exec.Batch, results [][]byte) error {
 	x.verdicts, x.fresh = x.verdicts[:0], x.fresh[:0]
 	for i := range b.Requests {
 		q, o := &b.Requests[i], &x.outcomes[i]
+		x.host.checkSignable(b.Point.Seq, q, o)
 		r := o.Conclude(b.Point.Seq, q)
 		r.Request = q.Digest(x.host.w.validator.Cluster())
 		x.verdicts = append(x.verdicts, r)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // This file simulates certified results (spec X3). A RESULT counts for the replica whose link it arrives on, so its
@@ -82,6 +83,15 @@ func (c *simClient) checkUnsigned(h *host, p *proof) {
 		c.w.fail("X3", fmt.Sprintf("replica %d has executed request %d of client %d and has its result, but does not sign it", h.at, p.number, c.id))
 	}
 	p.lost = true
+}
+
+// checkSignable checks that a replica could sign the result of a client's operation that it has just executed. A client seldom
+// asks a lagging replica, unless a faulty one withholds its signature at that very moment.
+func (h *host) checkSignable(seq message.Seq, q *message.Request, o *session.Outcome) {
+	unsignable := o.Verdict == session.Execute && q.Type == message.RequestOperation && o.Reply.Request.IsZero()
+	if unsignable && h.w.isClient(q.Client) {
+		h.w.fail("X3", fmt.Sprintf("replica %d executes an operation in block %d, and could not sign its result", h.at, seq))
+	}
 }
 
 // awaitsProof reports whether the client still collects a proof that the correct replicas can give.
