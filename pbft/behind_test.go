@@ -78,11 +78,18 @@ func away(t *testing.T, withholds func(message.ReplicaID) bool) *[4]atomic.Int64
 	return answers
 }
 
-// Clients have the results of old blocks from others: who comes back does not send them once more, before its pulls,
-// but it has them for whoever asks (spec X2).
+// A replica that catches up replies only for the last window of blocks, because clients have the results of older ones
+// from other members. It still has those for a client that asks (spec X2).
 func TestAwayAnswersNobodyTwice(t *testing.T) {
 	longtest.Slow(t)
-	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+	// No block is old until a weak quorum has sent its status, and without a delay one member's blocks can come first.
+	statusesFirst := slow(func(_ message.ReplicaID, _ transport.Peer, f transport.Frame) time.Duration {
+		if isBlocks(f) {
+			return time.Millisecond
+		}
+		return 0
+	})
+	inBubble(t, 4, statusesFirst, func(t *testing.T, c *cluster) {
 		c.startAll()
 		r := newRemote(t, c)
 		session := r.open(0)
@@ -101,7 +108,9 @@ func TestAwayAnswersNobodyTwice(t *testing.T) {
 		c.start(3, false)
 		c.await("back at the tip", func() bool { return c.reps[3].Status().Executed == c.reps[0].Status().Executed })
 		synctest.Wait()
-		require.LessOrEqual(t, len(r.replies), 40, "those of the last interval, and of the first if statuses come later")
+		window := 2 * c.genesis.Interval
+		require.Len(t, r.replies, int(window))
+		require.Equal(t, c.reps[3].Status().Executed-window+1, (<-r.replies).Seq)
 		require.Equal(t, message.ReplyOK, ask(3, operations).Code)
 	})
 }
