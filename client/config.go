@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/base/founding"
+	"github.com/twothirds-bft/twothirds/internal/base/nonce"
 	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -114,7 +114,8 @@ type Config struct {
 	RetryMin, RetryMax clock.Duration
 
 	// Nonce is the nonce for the first session. Later sessions count up from it (spec X1). Zero means the wall clock in
-	// nanoseconds since 1970. If it is too low for this key, the client raises it, as the package documentation explains.
+	// nanoseconds since 1970, plus a count that rises even while the clock stands still. If it is too low for this key,
+	// the client raises it, as the package documentation explains.
 	Nonce uint64
 
 	// Logger receives warnings, for example when too few replicas are connected. The default is slog.Default.
@@ -186,4 +187,4 @@ func (c *Config) withDefaults() Config {
 }
 
 // nonce returns the lowest nonce for the next session. The default is the wall clock, which also rises across restarts.
-func (c *Config) nonce() uint64 { return cmp.Or(c.Nonce, uint64(time.Now().UnixNano())) }
+func (c *Config) nonce() uint64 { return cmp.Or(c.Nonce, nonce.FromClock()) }

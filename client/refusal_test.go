@@ -126,13 +126,28 @@ func TestOneRefusalIsNotBelieved(t *testing.T) {
 	})
 }
 
+// A client that follows another with its key before the wall clock has moved still gets a new session. In the old one, Do
+// would return the result of the operation that had the same number there (spec X1).
+func TestNextClientAtTheSameInstant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := four(t)
+		began := time.Now()
+		first := c.client(t)
+		do(t, first, "first")
+		require.NoError(t, first.Close())
+		second := c.client(t)
+		require.Equal(t, began, time.Now())
+		do(t, second, "second")
+		require.NotEqual(t, first.Status().Session, second.Status().Session)
+	})
+}
+
 func TestKeyInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := four(t)
 		var log bytes.Buffer
 		first := c.client(t, func(cfg *client.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		do(t, first, "first")
-		time.Sleep(time.Second) // nonces come from the clock
 		second := c.client(t)
 		do(t, second, "second")
 		requireRefused(t, first, client.ErrKeyInUse)

@@ -208,7 +208,7 @@ func TestRestoredClusterAndRestartedClient(t *testing.T) {
 		require.ErrorIs(t, err, client.ErrSessionExpired)
 		require.ErrorContains(t, err, "restored from a backup")
 		require.NoError(t, cl.Close())
-		time.Sleep(time.Second) // the next process takes its nonce from the clock
+		synctest.Wait() // a replica drops the request when it executes the client's last opening
 		next := c.client(0)
 		for range 3 {
 			do(t, next, "next")

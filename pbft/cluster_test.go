@@ -136,7 +136,7 @@ func (c *cluster) nextLog(i int) storage.Log {
 
 func (c *cluster) start(i int, bootstrap bool) {
 	if c.virtual {
-		time.Sleep(time.Millisecond) // two lives do not begin at the same nanosecond
+		synctest.Wait() // for the others to finish what they have begun
 	}
 	r, err := pbft.Start(c.config(i, bootstrap))
 	require.NoError(c.t, err)

@@ -168,3 +168,16 @@ func TestClosedReplicaGoesOnVoting(t *testing.T) {
 		}
 	})
 }
+
+// A replica that restarts before the wall clock has moved, as in a test with virtual time, still gets a new session. In
+// the old one, Submit would return the result of the operation that had the same number there (spec X1).
+func TestRestartAtTheSameInstant(t *testing.T) {
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		c.startAll()
+		began := time.Now()
+		require.Equal(t, number(3), c.submit(1, "one"))
+		c.restart(1)
+		require.Equal(t, began, time.Now())
+		require.Equal(t, number(8), c.submit(1, "three"))
+	})
+}
