@@ -28,5 +28,5 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - uses: actions/setup-node@v7
         with:
-          node-version: "^26.6"
+          node-version: "^26.15.1"
       - run: .ci/run

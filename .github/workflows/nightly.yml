@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: "^26.6"
+          node-version: "^26.15.1"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

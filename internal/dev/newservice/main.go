@@ -47,7 +47,7 @@ func (s *service) create(ctx context.Context) (err error) {
 		return fmt.Errorf("%s is not empty; name a new directory", s.dir)
 	}
 	if _, err := exec.LookPath("npm"); err != nil && s.example.hasPage {
-		return fmt.Errorf("the page of the %s needs Node.js 26.6 and npm; install them", s.from)
+		return fmt.Errorf("the page of the %s needs Node.js 26.15.1 and npm; install them", s.from)
 	}
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
 		return err
