@@ -116,6 +116,9 @@ type Config struct {
 	// Nonce is the nonce for the first session. Later sessions count up from it (spec X1). Zero means the wall clock in
 	// nanoseconds since 1970, plus a count that rises even while the clock stands still. If it is too low for this key,
 	// the client raises it, as the package documentation explains.
+	//
+	// Any other value must be higher at every start. A Client that repeats its predecessor's value can get that session,
+	// where its operations are not executed, and return the results of earlier ones.
 	Nonce uint64
 
 	// Logger receives warnings, for example when too few replicas are connected. The default is slog.Default.
@@ -186,5 +189,5 @@ func (c *Config) withDefaults() Config {
 	return d
 }
 
-// nonce returns the lowest nonce for the next session. The default is the wall clock, which also rises across restarts.
+// nonce returns the lowest nonce for the next session. The default also rises across restarts.
 func (c *Config) nonce() uint64 { return cmp.Or(c.Nonce, nonce.FromClock()) }
