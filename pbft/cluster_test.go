@@ -136,8 +136,12 @@ func (c *cluster) nextLog(i int) storage.Log {
 
 func (c *cluster) start(i int, bootstrap bool) {
 	if c.virtual {
-		synctest.Wait() // for the others to finish what they have begun
+		time.Sleep(time.Millisecond) // the timers of real replicas do not all fire at one instant
 	}
+	c.startNow(i, bootstrap)
+}
+
+func (c *cluster) startNow(i int, bootstrap bool) {
 	r, err := pbft.Start(c.config(i, bootstrap))
 	require.NoError(c.t, err)
 	c.reps[i] = r

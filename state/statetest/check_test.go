@@ -103,6 +103,7 @@ func TestMistakesAreFound(t *testing.T) {
 			}
 			short := test
 			short.Runs = 12
+			short.Level3 = c.mistake == "Now().Add" // in edition 3, an operation sees a fresh time
 
 			report := failure(t, func(t testing.TB) { statetest.Check(t, release(1, c.mistake), short) })
 
