@@ -114,7 +114,7 @@ type Config struct {
 	RetryMin, RetryMax clock.Duration
 
 	// Nonce is the nonce for the first session. Later sessions count up from it (spec X1). Zero means the wall clock in
-	// nanoseconds since 1970, plus a count that rises even while the clock stands still. If it is too low for this key,
+	// nanoseconds since 1970, plus a count that rises even if the clock has not advanced. If it is too low for this key,
 	// the client raises it, as the package documentation explains.
 	//
 	// Any other value must be higher at every start. A Client that repeats its predecessor's value can get that session,
