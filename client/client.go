@@ -313,6 +313,8 @@ func (c *Client) handle(peer transport.Peer, frame []byte) {
 		c.onAnswers(peer, m)
 	case *message.Events:
 		c.onEvents(peer, m)
+	case *message.Health:
+		c.onHealth(peer)
 	case *message.Hello:
 		c.onHello(peer, m)
 	case *message.Certify, *message.Result:

@@ -26,6 +26,16 @@ func (c *Client) prefer(members *message.Members, list []caller.Preference) {
 	}
 }
 
+// onHealth handles a member's answer to a ping, which shows that the link works (spec T13).
+func (c *Client) onHealth(peer transport.Peer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if member := c.Members().IndexOfKey(peer); member >= 0 {
+		c.caller.Heard(member, c.clock.Now())
+		c.kick()
+	}
+}
+
 // onHello handles a member's HELLO, which a correct member sends only if it has another genesis.
 func (c *Client) onHello(peer transport.Peer, h *message.Hello) {
 	if h.Cluster == c.validator.Cluster() {

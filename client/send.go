@@ -137,6 +137,9 @@ func (c *Client) sendDue() (more bool) {
 	c.reportHome(members)
 	c.greet(members, out.Greet)
 	c.prefer(members, out.Prefer)
+	if out.Ping {
+		c.broadcast(members, mustEncode(&message.FetchHealth{}))
+	}
 	c.post(members, out.Send)
 	if out.Recheck != nil {
 		c.broadcast(members, mustEncode(&message.Requests{List: []message.Request{*out.Recheck}}))

@@ -69,6 +69,8 @@ var (
 	primarySeconds    = replicaMetrics.add(counter, "primary_seconds_total", "Time for which a member was the primary, including the view changes that led to it.", "primary")
 	primaryWait       = replicaMetrics.add(gauge, "primary_longest_wait_seconds", "The longest that a request or block has waited here in a member's latest turn as the primary.", "primary")
 	primarySlow       = replicaMetrics.add(gauge, "primary_slow", "1 if requests have waited far longer here in several of a member's recent turns than under other members.", "primary")
+	shortTerms        = replicaMetrics.add(counter, "primary_short_terms_total", "Terms of a member that have ended early, because somebody complained of long waits.", "primary")
+	complaints        = replicaMetrics.add(counter, "complaints_total", "Terms that have ended early, by who complained first: a member's id, or client. The log names the client.", "from")
 	avoided           = replicaMetrics.add(gauge, "primary_avoided", "1 if the replica avoids a member, because it is listed or convicted.", "primary")
 
 	epoch     = replicaMetrics.add(gauge, "epoch", "Changes of members that the replica knows of.")
@@ -167,6 +169,8 @@ var (
 	viewChangeReasons = map[core.Cause]string{
 		// The primary handed over at the end of its term. This is normal under load.
 		core.CauseTerm: "term_ended",
+		// The [term was short](#terms-are-short), because a client or member complained of long waits.
+		core.CauseComplaint: "complaint",
 		// Work was pending, and nothing was decided for a timeout.
 		core.CauseSilent: "timeout",
 		// The primary [exceeded its term](#a-primary-exceeds-its-term).

@@ -146,11 +146,14 @@ func (s *replicaScrape) collectProtocol() {
 }
 
 func (s *replicaScrape) collectPrimaries() {
+	s.out.value(complaints, float64(s.measures.ClientComplaints.Load()), "client")
 	for _, m := range s.members.List() {
+		p := s.measures.Under(m.ID)
+		s.out.value(complaints, float64(p.Complaints.Load()), id(m.ID))
 		if m.Power == 0 {
 			continue
 		}
-		p := s.measures.Under(m.ID)
+		s.out.value(shortTerms, float64(p.ShortTerms.Load()), id(m.ID))
 		s.out.value(primaryOperations, float64(p.Operations.Load()), id(m.ID))
 		s.out.value(primarySeconds, time.Duration(p.Led.Load()).Seconds(), id(m.ID))
 		s.out.value(primaryWait, time.Duration(p.LongestWait.Load()).Seconds(), id(m.ID))

@@ -175,13 +175,22 @@ func (c *client) Send(to int, m *message.Requests) bool {
 }
 
 // Prefer sends a PREFER. Package caller calls it.
-func (c *client) Prefer(p caller.Preference) {
-	l, r := c.links[p.To], c.w.replicas[p.To]
-	if !l.up {
-		return
+func (c *client) Prefer(p caller.Preference) { c.tell(p.To, &p.Prefer) }
+
+// Ping asks all replicas for a sign of life. Package caller calls it.
+func (c *client) Ping() {
+	for to := range c.links {
+		c.tell(to, &message.FetchHealth{})
 	}
-	bytes := c.w.measure(&p.Prefer)
-	l.send(&p.Prefer, bytes, c.w.cfg.Near+c.w.apart(c, r, bytes))
+}
+
+// tell sends a replica a short message.
+func (c *client) tell(to int, m message.Message) {
+	l := c.links[to]
+	if l.up {
+		bytes := c.w.measure(m)
+		l.send(m, bytes, c.w.cfg.Near+c.w.apart(c, l.replica, bytes))
+	}
 }
 
 // hear receives replies from a replica.

@@ -1,15 +1,20 @@
 package virtual
 
 import (
+	"slices"
+
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
+
+// planned lists the causes with which a term ends.
+var planned = []core.Cause{core.CauseTerm, core.CauseMute, core.CauseComplaint}
 
 // noteHandover records the view change that a replica has just completed, if the replica saw it as planned. Turns that
 // were skipped or declined are part of the hand-over, and those that timed out are not.
 func (r *replica) noteHandover() {
 	left := r.node.Core().Left()
-	if len(left) == 0 || left[0].Cause != core.CauseTerm && left[0].Cause != core.CauseMute {
+	if len(left) == 0 || !slices.Contains(planned, left[0].Cause) {
 		return
 	}
 	from := left[0].View

@@ -40,8 +40,16 @@ type Answers struct {
 	Sigs [][SignatureSize]byte
 }
 
-// Prefer tells a replica whether the client wants replies that it has not asked that replica for (spec H1).
-type Prefer struct{ Quiet bool }
+// Prefer tells a replica whether the client wants replies that it has not asked that replica for (spec H1). One
+// that changes nothing is a complaint about the primary (spec T13).
+type Prefer struct {
+	Quiet bool
+
+	client PublicKey
+}
+
+// Client returns the key of the client on whose link a verified PREFER came. It is not part of the encoding.
+func (m *Prefer) Client() PublicKey { return m.client }
 
 // Kind implements Message.
 func (*Read) Kind() Kind { return KindRead }

@@ -47,11 +47,13 @@ type Replica struct {
 	SnapshotFailures        atomic.Uint64
 
 	ViewChanges [256]atomic.Uint64 // by core.Cause
-	Peers       atomic.Pointer[[]Peer]
-	Evidence    atomic.Pointer[[]Offence] // without duplicates
-	Problems    atomic.Pointer[Problems]
-	Waits       atomic.Pointer[message.Waits] // nil unless the replica finds a primary slow (spec S7)
-	ChangesLeft atomic.Int64                  // see message.Epochs.ChangesLeft
+
+	ClientComplaints atomic.Uint64 // terms that the complaint of a client has ended (spec T13)
+	Peers            atomic.Pointer[[]Peer]
+	Evidence         atomic.Pointer[[]Offence] // without duplicates
+	Problems         atomic.Pointer[Problems]
+	Waits            atomic.Pointer[message.Waits] // nil unless the replica finds a primary slow (spec S7)
+	ChangesLeft      atomic.Int64                  // see message.Epochs.ChangesLeft
 
 	primaries sync.Map // from message.ReplicaID to *Primary
 	waste     sync.Map // from message.ReplicaID to *atomic.Int64
@@ -69,6 +71,8 @@ type Primary struct {
 	Operations  atomic.Uint64 // in the decided blocks that it has proposed
 	Led         atomic.Int64  // nanoseconds for which it was the primary of the target view
 	LongestWait atomic.Int64  // nanoseconds for which a request or block has waited in its latest turn
+	ShortTerms  atomic.Uint64 // its terms that a complaint has ended (spec T13)
+	Complaints  atomic.Uint64 // the terms of others that its own complaints have ended
 }
 
 // Under returns the measurements under a member as the primary.

@@ -16,11 +16,13 @@ func (c *Caller) SetMembers(members *message.Members, now clock.Instant) {
 	if members.Epoch() <= c.members.Epoch() {
 		return
 	}
+	quiet := c.quietMembers()
 	c.renumber(members)
 	c.view = c.entered()
 	c.route.primary = members.Index(members.Primary(c.view))
 	c.route.choose(c.route.primary, now)
-	c.resetRepliers()
+	c.resetRepliers(quiet)
+	c.meter.NewPrimary(c.oldestLaunch(), now)
 	c.flow.renew(now)
 	c.window.restart(c.launches, now)
 	c.withheld, c.wrongGenesis = nil, nil

@@ -60,11 +60,11 @@ type debt struct {
 
 // resetRepliers begins the choice anew, with all members replying. Members that are equally fast are chosen in an order
 // that depends on the client's key, which spreads the clients over them.
-func (c *Caller) resetRepliers() {
+// Only the quiet members are told, because the others would take the PREFER for a complaint (spec T13).
+func (c *Caller) resetRepliers(quiet []message.ReplicaID) {
 	if !c.cfg.Prefer {
 		return
 	}
-	former := c.repliers.members
 	c.repliers = repliers{members: make([]replier, c.members.Len())}
 	r, lots := &c.repliers, make([]message.Digest, c.members.Len())
 	for i := range r.members {
@@ -73,11 +73,26 @@ func (c *Caller) resetRepliers() {
 		if m.Power > 0 {
 			r.order = append(r.order, i)
 		}
-		if former != nil {
+		if slices.Contains(quiet, m.ID) {
 			r.due = append(r.due, Preference{To: i})
 		}
 	}
 	slices.SortFunc(r.order, func(a, b int) int { return bytes.Compare(lots[a][:], lots[b][:]) })
+}
+
+// quietMembers returns the members that will have been told to be quiet if the PREFERs that are due are never sent.
+func (c *Caller) quietMembers() (ids []message.ReplicaID) {
+	r := &c.repliers
+	for i := range r.members {
+		quiet := r.members[i].quiet
+		if k := slices.IndexFunc(r.due, func(p Preference) bool { return p.To == i }); k >= 0 {
+			quiet = !r.due[k].Quiet
+		}
+		if quiet {
+			ids = append(ids, c.members.At(i).ID)
+		}
+	}
+	return ids
 }
 
 // relink records that a member has a new link, on which it replies until it is told otherwise.

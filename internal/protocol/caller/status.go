@@ -42,6 +42,7 @@ type report struct {
 
 	epoch    message.Epoch // the newest epoch that it has announced
 	view     message.View  // the view that it has reported since then
+	heard    clock.Instant // when it last sent replies, or answered a ping
 	relinked bool          // it has not reported a view since its link came up
 }
 

@@ -5,9 +5,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Shell is the part of the driver that Turn calls. If it also has a method FetchEpoch(), Turn calls that for
-// Output.Fetch. With Config.Prefer it must have a method Prefer(Preference), and with Op.Keep a method
-// Certify(Question).
+// Shell is the part of the driver that Turn calls. If it also has the methods FetchEpoch(), Ping() or Prefer(Preference),
+// Turn calls them for Output.Fetch, Output.Ping and Output.Prefer. With Op.Keep it must have a method Certify(Question).
 type Shell interface {
 	// Sign signs the request of a call and returns its digest.
 	Sign(x *Call) (message.Digest, error)
@@ -21,8 +20,13 @@ type Shell interface {
 func (c *Caller) Turn(now clock.Instant, s Shell) clock.Instant {
 	for {
 		out := c.Output(now)
-		for _, p := range out.Prefer {
-			s.(interface{ Prefer(Preference) }).Prefer(p)
+		if f, ok := s.(interface{ Prefer(Preference) }); ok {
+			for _, p := range out.Prefer {
+				f.Prefer(p)
+			}
+		}
+		if f, ok := s.(interface{ Ping() }); ok && out.Ping {
+			f.Ping()
 		}
 		for _, q := range out.Ask {
 			s.(interface{ Certify(Question) }).Certify(q)

@@ -126,7 +126,7 @@ func (n *Node) Step(now clock.Instant, v message.Verified) {
 	} else if m != nil && !n.hear(now, v) {
 		n.step(now, v)
 	}
-	n.chargeRequests(now, v, pooled)
+	n.chargeLink(now, v, pooled)
 	if len(n.early) > 0 && !n.core.Newcomer() {
 		list := n.early
 		n.early = nil

@@ -27,6 +27,14 @@ func (l *Ledger) OnRefused(now clock.Instant, client message.PublicKey, kind mes
 	}
 }
 
+// OnComplaint charges a client for a complaint, which takes a turn of the protocol loop. A correct client sends at most one
+// in a second (spec T13).
+func (l *Ledger) OnComplaint(now clock.Instant, client message.PublicKey) {
+	if !l.cfg.Unsigned {
+		l.chargeClient(now, client, voteWork)
+	}
+}
+
 func (l *Ledger) chargeClient(now clock.Instant, client message.PublicKey, work share.Work) {
 	l.earned.Add(work / cacheTurnover) // its signatures displace those that members will repeat
 	c := &l.clients

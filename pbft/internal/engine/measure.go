@@ -122,6 +122,7 @@ func (m *meter) onStatus(s *Status) {
 	for _, l := range s.Left {
 		if l.View >= m.view && hasCause(l) {
 			m.ViewChanges[l.Cause].Add(1)
+			m.countShortTerm(&l)
 			m.view = l.View + 1
 		}
 	}
@@ -129,6 +130,19 @@ func (m *meter) onStatus(s *Status) {
 		m.ViewChanges[core.CauseUnseen].Add(1)
 	}
 	m.view = max(m.view, s.Core.Target)
+}
+
+// countShortTerm counts a view that a complaint has ended, for its primary and for the complainant.
+func (m *meter) countShortTerm(l *core.Left) {
+	if l.Cause != core.CauseComplaint {
+		return
+	}
+	m.Under(l.Primary).ShortTerms.Add(1)
+	if l.Complainant.Member {
+		m.Under(l.Complainant.Replica).Complaints.Add(1)
+	} else {
+		m.ClientComplaints.Add(1)
+	}
 }
 
 // onTurn adds the time since the last call to the primary's, and records the longest wait under it. The part of a wait

@@ -14,6 +14,8 @@
 package peers
 
 import (
+	"cmp"
+
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/core/internal/kernel"
 	"github.com/twothirds-bft/twothirds/pbft/core/internal/part"
@@ -122,6 +124,23 @@ func (t *Table) Margin() int64 {
 // leave this replica backing off from all members when it returns.
 func (t *Table) CutOff() bool {
 	return t.PeerPower(func(i int) bool { return !t.Unheard(i) }) < t.Quorums.Weak()
+}
+
+// QuorumHeard returns when this replica last had the statuses of a quorum. It is zero while the replica is far behind,
+// and so cannot tell whether its requests are still owed (spec T13).
+func (t *Table) QuorumHeard() clock.Instant {
+	if t.FarBehind() {
+		return clock.Instant{}
+	}
+	heard := func(i int) clock.Instant {
+		if i == t.Self {
+			return t.Now
+		}
+		return t.peers[i].Heard
+	}
+	latestFirst := func(a, b clock.Instant) int { return cmp.Compare(b.Nanos(), a.Nanos()) }
+	at, _ := kernel.Quantile(t.Quorums, t.Quorums.Quorum(), func(int) bool { return true }, heard, latestFirst)
+	return at
 }
 
 // WeakDecided returns the highest seq that a weak quorum of peers reports as decided. At least one of them is correct.

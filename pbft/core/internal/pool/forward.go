@@ -74,7 +74,7 @@ func (p *Pool) forwardCost(r *message.Request) int {
 	if p.ownRequest(r) {
 		return r.Size()
 	}
-	return min(r.Size(), flow.ColdBytes) * copyGain * (p.N - 1)
+	return max(min(r.Size(), flow.ColdBytes)*copyGain*(p.N-1), r.Size())
 }
 
 // drainForwarded reduces the charge by one limit for each flight time that has passed.
@@ -90,10 +90,11 @@ func (p *Pool) drainForwarded() {
 }
 
 // refundForwarded takes back the charge for the requests of a block that was decided soon after they were forwarded,
-// which shows that the links have room for them.
+// which shows that the links have room for them. The primary mirrors this, and so must have proposed the block, and
+// recently (spec D6).
 func (p *Pool) refundForwarded(n *kernel.Block) {
 	f := &p.forwarding
-	if f.charged == 0 {
+	if f.charged == 0 || n.Notes.Accepted.IsZero() || n.Header().View != p.Target() {
 		return
 	}
 	f.charged = max(f.charged-n.Size(), 0)

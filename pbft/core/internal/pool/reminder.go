@@ -31,8 +31,8 @@ func (p *Pool) ArmReminder() {
 	}
 }
 
-// Deadline returns when Remind has something to do, or zero.
-func (p *Pool) Deadline() clock.Instant { return p.reminder.at }
+// Deadline returns when Remind or Complain has something to do, or zero.
+func (p *Pool) Deadline() clock.Instant { return part.First(p.reminder.at, p.complaint.checkAt) }
 
 // Remind reports the oldest request as overdue if that is due. It tells all members if needsWitnesses is true, and otherwise
 // the primary. The message is not marked as a copy, because it has to arrive however full a link is (timers.md, Lemma 10).
