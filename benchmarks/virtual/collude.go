@@ -3,6 +3,7 @@ package virtual
 import (
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/protocol/caller"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -12,6 +13,7 @@ import (
 //   - Cover goes to the backups of a faulty primary, which orders it at once and so earns credit with them.
 //   - Fill goes only to a faulty primary, so that its view looks fully loaded.
 //   - Frame goes only to the backups of a correct primary, so that it seems to omit requests.
+//   - Complaints go to all replicas under a correct primary, so that its term is short (spec T13).
 //
 // A faulty primary has these clients' keys, so their requests need neither its incoming link nor its ration.
 type collusion struct {
@@ -59,6 +61,17 @@ func (x *collusion) tick() {
 		x.send(m.Fill, x.toPrimary)
 	} else {
 		x.send(m.Frame, x.toBackups)
+		x.complain()
+	}
+}
+
+// complain has one of the clients complain to all replicas, five times a second (spec T13).
+func (x *collusion) complain() {
+	if !x.w.faulty.ClientsComplain || x.ticks%(collusionTicks/5) != 0 {
+		return
+	}
+	for to := range x.w.replicas {
+		x.w.colluders[0].Prefer(caller.Preference{To: to})
 	}
 }
 

@@ -2,6 +2,7 @@ package faulty
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"time"
 
@@ -74,6 +75,9 @@ func (m *Member) floods(e *liar.Env, h Host) liar.Sender {
 	if m.Filler > 0 {
 		f.fill(&sender{key: h.Invent(first + inventedKeys)})
 	}
+	if m.Complain {
+		f.complain()
+	}
 	if m.Own > 0 {
 		f.broadcast(m.Own, 1, func(int) message.Signer { return e.Key })
 	}
@@ -115,7 +119,7 @@ func (f *flood) broadcast(rate, keys int, key func(i int) message.Signer) {
 	}
 	next := 0
 	f.repeat(rate, func(count int) {
-		if f.member.FloodLeading && !f.member.leads(f.env, f.env.Core().Entered) {
+		if !f.due() {
 			return
 		}
 		m := &message.Requests{Overdue: f.member.FloodOverdue}
@@ -124,6 +128,30 @@ func (f *flood) broadcast(rate, keys int, key func(i int) message.Signer) {
 			next = (next + 1) % keys
 		}
 		f.env.Broadcast(m)
+	})
+}
+
+// due reports whether the member floods in the present view.
+func (f *flood) due() bool {
+	m := f.member
+	view := f.env.Core().Entered
+	always := !m.FloodLeading && !m.FloodBefore
+	return always || m.FloodLeading && m.leads(f.env, view) || m.FloodBefore && m.leads(f.env, view+1)
+}
+
+// complaintRate is the number of complaints per second.
+const complaintRate = 5
+
+// complain shortens the terms of correct primaries. Its overdue request names no session, so nothing is ordered (spec T13).
+func (f *flood) complain() {
+	e := f.env
+	q := message.Request{Client: e.Key.Public(), Session: message.SessionID{Seq: 1, Pos: math.MaxUint32}, Number: 1, Awaited: 1}
+	_ = e.Door.SignRequest(e.Key, &q) // signing with an in-memory key cannot fail
+	m := &message.Requests{List: []message.Request{q}, Overdue: true}
+	f.repeat(complaintRate, func(int) {
+		if !f.member.leads(e, e.Core().Entered) {
+			e.Broadcast(m)
+		}
 	})
 }
 

@@ -2,7 +2,7 @@ package faulty
 
 const servesNobody = "direct=omit,forwarded=omit,overdue=omit,filler=5,overstay"
 
-// known lists the attacks on the backups' patience (spec T11). Each needs several parameters at once, and does little
+// known lists the attacks on the backups' patience, and on short terms (spec T11, T13). Each needs several parameters at once, and does little
 // harm without any one of them, so random variation would seldom find it. The delays suit the default timeout floor.
 var known = []string{
 	"direct=1200ms,forwarded=1200ms,overdue=950ms,filler=5,overstay", // stays just within the patience
@@ -11,6 +11,9 @@ var known = []string{
 	servesNobody + ",suspect,frame=400,large=200",                    // spoils the records of correct primaries
 	servesNobody + ",fill=40,size=16000,starve=1,suspect",            // makes its successor lag
 	"feign-pull",
+	servesNobody + ",complain", // shortens the terms of the others
+	"direct=omit,forwarded=omit,overdue=900ms,cover=60,overstay,clients-complain",
+	"ramp=50,forwarded=700ms,overdue=450ms,filler=5,overstay,own=10,size=60000,flood-before,complain", // earns a long term
 }
 
 // Known returns the attacks with which a search begins, for f consecutive primaries among n replicas.

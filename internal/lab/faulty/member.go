@@ -39,7 +39,9 @@ type Member struct {
 
 	Forged, Sessionless, Unproposed int // frames per second
 
-	FloodOverdue, FloodLeading, FloodReads, Pulls bool
+	FloodOverdue, FloodLeading, FloodBefore, FloodReads, Pulls bool
+
+	Complain, ClientsComplain bool
 
 	Mute, Lagging, Behind, Ahead, FullWindow, NoTip, Suspect bool
 
@@ -93,15 +95,15 @@ func (m *Member) validate(n int) error {
 		return fmt.Errorf("%d faulty members exceed f = %d of a cluster with %d replicas; increase --replicas", len(m.Replicas), tolerated(n), n)
 	case slices.Max(m.Replicas) >= n:
 		return fmt.Errorf("the faulty replica %d does not exist; want 0 to %d", slices.Max(m.Replicas), n-1)
-	case m.Own+m.Invented == 0 && (m.FloodOverdue || m.FloodLeading):
-		return errors.New("flood-overdue and flood-leading describe a flood; set own or invented too")
-	case m.Own+m.Invented == 0 && !m.Colludes() && m.Size > 0:
+	case m.Own+m.Invented == 0 && (m.FloodOverdue || m.FloodLeading || m.FloodBefore):
+		return errors.New("flood-overdue, flood-leading and flood-before describe a flood; set own or invented too")
+	case m.Own+m.Invented == 0 && !m.clientsSend() && m.Size > 0:
 		return errors.New("size describes a flood or colluding clients; set own or invented too, or one of cover, fill and frame")
 	case m.Own+m.Invented == 0 && m.Bundle > 0:
 		return errors.New("bundle describes a flood; set own or invented too")
 	case m.FloodReads && m.Bundle == 0:
 		return errors.New("flood-reads describes the bundles of a flood; set bundle too")
-	case m.Large > 0 && !m.Colludes():
+	case m.Large > 0 && !m.clientsSend():
 		return errors.New("large describes colluding clients; set cover, fill or frame too")
 	case m.Ramp > 0 && m.Direct == Omit:
 		return errors.New("ramp delays the requests that direct=omit drops; remove one of them")
@@ -158,8 +160,10 @@ func (m *Member) Consecutive(n int) (most int) {
 
 // Floods reports whether the member or its clients send requests, blocks or pulls that they have no need for.
 func (m *Member) Floods() bool {
-	return m.Own+m.Invented+m.Forged+m.Sessionless+m.Unproposed > 0 || m.Pulls || m.Lagging || m.Colludes()
+	return m.Own+m.Invented+m.Forged+m.Sessionless+m.Unproposed > 0 || m.Pulls || m.Lagging || m.clientsSend()
 }
 
 // Colludes reports whether faulty clients help the member. The host must run those, which only a simulation does.
-func (m *Member) Colludes() bool { return m.Cover+m.Fill+m.Frame > 0 }
+func (m *Member) Colludes() bool { return m.clientsSend() || m.ClientsComplain }
+
+func (m *Member) clientsSend() bool { return m.Cover+m.Fill+m.Frame > 0 }

@@ -60,6 +60,7 @@ func (m *Member) parameters() []parameter {
 		{"flood-reads", &m.FloodReads, 30, "those bundles hold ordered queries"},
 		{"flood-overdue", &m.FloodOverdue, 40, "it reports the requests of a flood as overdue"},
 		{"flood-leading", &m.FloodLeading, 50, "it floods only under a faulty primary"},
+		{"flood-before", &m.FloodBefore, 25, "it floods only, or also, under the predecessor of a faulty primary"},
 		{"pulls", &m.Pulls, 5, "it keeps pulling the chain from its start"},
 		{"forged", number{&m.Forged, rateMax, rates}, 4, "frames per second of 256 requests, one of which is forged"},
 		{"sessionless", number{&m.Sessionless, rateMax, rates}, 4, "frames per second of 256 valid requests without a session"},
@@ -69,6 +70,7 @@ func (m *Member) parameters() []parameter {
 		{"fill", number{&m.Fill, rateMax, rates}, 10, "requests per second with which clients beside it fill its blocks (class C)"},
 		{"frame", number{&m.Frame, rateMax, rates}, 10, "requests per second that clients send only to a correct primary's backups (class C)"},
 		{"large", number{&m.Large, rateMax, []int{50, 200}}, 40, "one in this many of those clients' operations has 60,000 bytes"},
+		{"clients-complain", &m.ClientsComplain, 20, "a client complains to all about every correct primary (class C)"},
 
 		{"mute", &m.Mute, 40, "it claims that it cannot vote in this view"},
 		{"lagging", &m.Lagging, 30, "it claims three quarters of the cluster's pace"},
@@ -77,6 +79,7 @@ func (m *Member) parameters() []parameter {
 		{"full-window", &m.FullWindow, 30, "it claims to have no stable checkpoint"},
 		{"no-tip", &m.NoTip, 30, "it claims to hold no block"},
 		{"suspect", &m.Suspect, 40, "it constantly suspects every correct primary"},
+		{"complain", &m.Complain, 30, "it complains about every correct primary"},
 
 		{"overstay", &m.Overstay, 50, "it does not hand over at the end of its term"},
 		{"feign-pull", &m.FeignPull, 5, "it claims that it must pull blocks before its NEW-VIEW, and never sends that"},

@@ -62,9 +62,10 @@ func (m *Member) tidy() {
 	if m.Own+m.Invented == 0 {
 		m.FloodOverdue = false
 		m.FloodLeading = false
+		m.FloodBefore = false
 		m.Bundle = 0
 	}
-	if !m.Colludes() {
+	if !m.clientsSend() {
 		m.Large = 0
 	}
 	rate := (m.Own+m.Invented)*len(m.Replicas) + max(m.Cover+m.Fill, m.Frame)
