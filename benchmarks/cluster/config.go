@@ -178,7 +178,7 @@ func (c *Config) faulty() (faulty.Member, error) {
 		return m, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	if m.Colludes() {
-		return m, fmt.Errorf("%w: cover, fill, frame and clients-complain need colluding clients, which are only simulated; use --class C", ErrConfig)
+		return m, fmt.Errorf("%w: cover, fill, frame, overload and clients-complain need colluding clients, which are only simulated; use --class C", ErrConfig)
 	}
 	return m, nil
 }

@@ -28,6 +28,8 @@ type client struct {
 
 	served clock.Instant // when it last got a result, or began to wait for one
 
+	pausedTo clock.Instant // its process takes no turn until then
+
 	links   []*link           // by replica
 	sent    *message.Requests // the last message sent; bytes caches its frame size
 	bytes   int
@@ -74,6 +76,10 @@ func (c *client) wake() { c.plan(c.w.now) }
 
 func (c *client) plan(at clock.Instant) {
 	c.alarm.Set(at, c.w.later, func() {
+		if c.w.now.Before(c.pausedTo) {
+			c.plan(c.pausedTo)
+			return
+		}
 		c.plan(c.own.Turn(c.w.now, c))
 		c.settle()
 	})

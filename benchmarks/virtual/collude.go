@@ -13,6 +13,7 @@ import (
 //   - Cover goes to the backups of a faulty primary, which orders it at once and so earns credit with them.
 //   - Fill goes only to a faulty primary, so that its view looks fully loaded.
 //   - Frame goes only to the backups of a correct primary, so that it seems to omit requests.
+//   - Overload goes to the predecessor of a faulty primary, whose own term then stays long (spec T13).
 //   - Complaints go to all replicas under a correct primary, so that its term is short (spec T13).
 //
 // A faulty primary has these clients' keys, so their requests need neither its incoming link nor its ration.
@@ -63,6 +64,9 @@ func (x *collusion) tick() {
 		x.send(m.Frame, x.toBackups)
 		x.complain()
 	}
+	if next := w.door.Members().Primary(message.View(system{w}.View() + 1)); m.Includes(int(next)) {
+		x.send(m.Overload, x.toCorrectPrimary)
+	}
 }
 
 // complain has one of the clients complain to all replicas, five times a second (spec T13).
@@ -92,16 +96,24 @@ func (x *collusion) send(rate int, routes ...func(*client, *message.Requests)) {
 	}
 }
 
-// toBackups sends to each correct backup whose connection has room.
 func (x *collusion) toBackups(c *client, m *message.Requests) {
-	w := x.w
-	primary := system{w}.Primary()
-	for i, l := range c.links {
-		if i == primary || w.faulty.Includes(i) || l.in.first.bytes > socketBytes {
-			continue
+	primary := system{x.w}.Primary()
+	for i := range c.links {
+		if i != primary {
+			x.toCorrect(c, i, m)
 		}
+	}
+}
+
+func (x *collusion) toCorrectPrimary(c *client, m *message.Requests) {
+	x.toCorrect(c, system{x.w}.Primary(), m)
+}
+
+// toCorrect sends to a replica if that is correct, and its connection has room.
+func (x *collusion) toCorrect(c *client, i int, m *message.Requests) {
+	if !x.w.faulty.Includes(i) && c.links[i].in.first.bytes <= socketBytes {
 		c.Send(i, m)
-		w.flooded += int64(c.bytes)
+		x.w.flooded += int64(c.bytes)
 	}
 }
 

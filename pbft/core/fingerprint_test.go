@@ -49,9 +49,11 @@ var unnamed = map[string]string{
 	"segment.verified": "the same answer as segment.blocks",
 	"vote.sig":         "follows from what is signed and by whom",
 
-	"Judge.system":    "configuration",
-	"pending.earlier": "follows from the links in the other direction",
-	"arrivals.last":   "follows from the links in the other direction",
+	"Judge.system":          "configuration",
+	"Meter.floor":           "configuration",
+	"shortTerm.complainant": "an explanation, which no rule reads",
+	"pending.earlier":       "follows from the links in the other direction",
+	"arrivals.last":         "follows from the links in the other direction",
 
 	"Pool.earlyCensus":    "saves counting again",
 	"Pool.deferredCensus": "saves counting again",

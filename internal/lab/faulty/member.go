@@ -33,9 +33,9 @@ type Member struct {
 	ViewChanges, NewViews                 time.Duration
 	Statuses, Blocks, Replies             time.Duration
 
-	Filler, Own, Invented int // requests per second
-	Cover, Fill, Frame    int // likewise, of colluding clients
-	Size, Large, Bundle   int
+	Filler, Own, Invented        int // requests per second
+	Cover, Fill, Frame, Overload int // likewise, of colluding clients
+	Size, Large, Bundle          int
 
 	Forged, Sessionless, Unproposed int // frames per second
 
@@ -98,13 +98,13 @@ func (m *Member) validate(n int) error {
 	case m.Own+m.Invented == 0 && (m.FloodOverdue || m.FloodLeading || m.FloodBefore):
 		return errors.New("flood-overdue, flood-leading and flood-before describe a flood; set own or invented too")
 	case m.Own+m.Invented == 0 && !m.clientsSend() && m.Size > 0:
-		return errors.New("size describes a flood or colluding clients; set own or invented too, or one of cover, fill and frame")
+		return errors.New("size describes a flood or colluding clients; set own or invented too, or one of cover, fill, frame and overload")
 	case m.Own+m.Invented == 0 && m.Bundle > 0:
 		return errors.New("bundle describes a flood; set own or invented too")
 	case m.FloodReads && m.Bundle == 0:
 		return errors.New("flood-reads describes the bundles of a flood; set bundle too")
 	case m.Large > 0 && !m.clientsSend():
-		return errors.New("large describes colluding clients; set cover, fill or frame too")
+		return errors.New("large describes colluding clients; set cover, fill, frame or overload too")
 	case m.Ramp > 0 && m.Direct == Omit:
 		return errors.New("ramp delays the requests that direct=omit drops; remove one of them")
 	}
@@ -166,4 +166,4 @@ func (m *Member) Floods() bool {
 // Colludes reports whether faulty clients help the member. The host must run those, which only a simulation does.
 func (m *Member) Colludes() bool { return m.clientsSend() || m.ClientsComplain }
 
-func (m *Member) clientsSend() bool { return m.Cover+m.Fill+m.Frame > 0 }
+func (m *Member) clientsSend() bool { return m.Cover+m.Fill+m.Frame+m.Overload > 0 }

@@ -55,7 +55,7 @@ func (m *Member) parameters() []parameter {
 		{"filler", number{&m.Filler, rateMax, []int{3, 5, 25}}, 60, "requests per second that it makes up and orders as the primary"},
 		{"own", number{&m.Own, rateMax, rates}, 15, "requests per second that it floods under its own key"},
 		{"invented", number{&m.Invented, rateMax, rates}, 20, "requests per second that it floods under invented keys"},
-		{"size", number{&m.Size, sizeMax, []int{64, 1024, 16384, sizeMax}}, 40, "bytes in each operation of a flood (default: it only opens sessions), cover, fill or frame"},
+		{"size", number{&m.Size, sizeMax, []int{64, 1024, 16384, sizeMax}}, 40, "bytes in each operation of a flood (default: it only opens sessions) or of colluding clients"},
 		{"bundle", number{&m.Bundle, message.BundleMax, []int{16, message.BundleMax}}, 40, "operations in each request of a flood, within 60,000 bytes"},
 		{"flood-reads", &m.FloodReads, 30, "those bundles hold ordered queries"},
 		{"flood-overdue", &m.FloodOverdue, 40, "it reports the requests of a flood as overdue"},
@@ -69,6 +69,7 @@ func (m *Member) parameters() []parameter {
 		{"cover", number{&m.Cover, rateMax, []int{5, 25, 60, 100}}, 25, "requests per second that clients send to all, and it orders at once (class C)"},
 		{"fill", number{&m.Fill, rateMax, rates}, 10, "requests per second with which clients beside it fill its blocks (class C)"},
 		{"frame", number{&m.Frame, rateMax, rates}, 10, "requests per second that clients send only to a correct primary's backups (class C)"},
+		{"overload", number{&m.Overload, rateMax, rates}, 10, "requests per second that clients send to a faulty primary's predecessor (class C)"},
 		{"large", number{&m.Large, rateMax, []int{50, 200}}, 40, "one in this many of those clients' operations has 60,000 bytes"},
 		{"clients-complain", &m.ClientsComplain, 20, "a client complains to all about every correct primary (class C)"},
 

@@ -68,7 +68,7 @@ func (m *Member) tidy() {
 	if !m.clientsSend() {
 		m.Large = 0
 	}
-	rate := (m.Own+m.Invented)*len(m.Replicas) + max(m.Cover+m.Fill, m.Frame)
+	rate := (m.Own+m.Invented)*len(m.Replicas) + max(m.Cover+m.Fill, m.Frame+m.Overload)
 	if rate > 0 {
 		m.Size = min(m.Size, floodBytesMax/rate)
 		m.Bundle = min(m.Bundle, floodBytesMax/rate/max(m.Size, len(FloodOp)))

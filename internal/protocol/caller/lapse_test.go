@@ -28,8 +28,8 @@ func TestLongTimeoutLapses(t *testing.T) {
 		"losses": func(w *oneThread) {
 			for range 5 {
 				require.NoError(t, w.Submit(&Op{}))
-				w.now = w.turn()
-				w.wait(ms)
+				w.turn()
+				w.wait(w.deadline.Sub(w.now) + ms)
 				w.answer("done")
 			}
 		},

@@ -59,6 +59,12 @@ func (f *fixture) observe(s Standing) {
 	f.Observe(f.now, s)
 }
 
+// passShortTerms lets the time of one short term pass, and enters a later view.
+func (f *fixture) passShortTerms(views message.View) {
+	f.pass(4 * floor)
+	f.observe(Standing{View: f.current().View + views})
+}
+
 func (f *fixture) valid(m message.Message, signatures int) Frame {
 	v, err := f.door.Verify(backup, m)
 	require.NoError(f.t, err)
@@ -200,7 +206,8 @@ func TestEvidenceIsFreeOnceInEachView(t *testing.T) {
 	require.Equal(t, 1, f.untilPause(backup, frame))
 }
 
-// Each case is the most that others can have a correct member send in vain.
+// Each case is the most that others can have a correct member send in vain. No time passes, which would add credit, so
+// the volume is left to TestForwardingMemberIsNeverPaused.
 func TestCorrectMemberIsNeverPaused(t *testing.T) {
 	for name, c := range map[string]struct {
 		before           func(*fixture)
@@ -209,7 +216,7 @@ func TestCorrectMemberIsNeverPaused(t *testing.T) {
 		"empty blocks":       {func(f *fixture) { f.OnDecided(f.now, block(0, 0)) }, 3, 0},
 		"namesakes":          {func(f *fixture) { f.OnDecided(f.now, block(50, 0)) }, 3, 50},
 		"large blocks":       {func(f *fixture) { f.OnDecided(f.now, block(0, 100*24*128)) }, 3, 100},
-		"abandoned windows":  {func(f *fixture) { f.observe(Standing{View: f.current().View + 4}) }, 2 * 256, 0},
+		"abandoned windows":  {func(f *fixture) { f.passShortTerms(4) }, 2 * 256, 0},
 		"evicted signatures": {func(f *fixture) { f.OnRefused(f.now, client, message.KindRequests, 1024*128) }, 0, 29},
 	} {
 		f := newFixture(t)
@@ -224,8 +231,34 @@ func TestCorrectMemberIsNeverPaused(t *testing.T) {
 				f.OnRequests(f.now, request.Verified, 0)
 			}
 		}
-		require.Zero(t, f.MemberPause(f.now, backup), name)
+		require.Zero(t, f.current().account(backup).debt.pause(f.now), name)
 	}
+}
+
+// A member that keeps the terms short by complaining earns no more credit than with whole terms (spec T13).
+func TestShortTermsDoNotRefillTheCredit(t *testing.T) {
+	f := newFixture(t)
+	before := f.earned.Load()
+
+	for range refillFloors / 4 {
+		f.passShortTerms(4)
+	}
+
+	require.InDelta(t, f.creditMax, f.earned.Load()-before, float64(f.creditMax)/50)
+}
+
+func TestComplaintsAreCharged(t *testing.T) {
+	f := newFixture(t)
+	for range 100 {
+		f.pass(floor)
+		f.OnComplaint(f.now, client)
+	}
+	require.Zero(t, f.ClientPause(f.now, client))
+
+	for range 2000 {
+		f.OnComplaint(f.now, client)
+	}
+	require.Positive(t, f.ClientPause(f.now, client))
 }
 
 // A short floor lets a correct member retransmit and forward more in each second (spec S3, T9).

@@ -5,8 +5,9 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// queue measures how much longer blocks take to be executed than message delays explain. A short term depends on the
-// queue under the previous primaries, which the present one cannot change (spec T13).
+// queue measures how much longer blocks take to be decided than message delays explain. A short term depends on the
+// queue under the previous primaries, which the present one cannot change (spec T13). Execution is left out, because it goes on
+// during a hand-over, and a member could fill the executor in order to earn a long term.
 type queue struct {
 	former clock.Duration // q, as of the last view that this replica has left
 
@@ -21,7 +22,7 @@ type queue struct {
 func (c *Pacemaker) timeBlocks() {
 	q := &c.queue
 	q.entered = q.entered || !c.ChangingView()
-	if q.timed != 0 && q.timed <= c.Applied() {
+	if q.timed != 0 && q.timed <= c.Decided().Seq {
 		sample := c.blockQueued()
 		if q.sampled {
 			sample = (q.average + sample) / 2
@@ -30,7 +31,7 @@ func (c *Pacemaker) timeBlocks() {
 		q.sampled = true
 		q.timed = 0
 	}
-	if q.timed == 0 && !c.ChangingView() && c.Top() > c.Applied() {
+	if q.timed == 0 && !c.ChangingView() && c.Top() > c.Decided().Seq {
 		q.timed = c.Top()
 		q.timedAt = c.Now
 	}

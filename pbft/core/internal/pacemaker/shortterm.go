@@ -13,22 +13,61 @@ type shortTerm struct {
 	began       clock.Instant     // when a quorum had left the earlier views; zero until then
 	complained  clock.Instant     // the first complaint about this view, or zero
 	complainant message.PublicKey // its sender
-	over        bool              // this replica has acted on it
+	members     message.MemberSet // that have complained about this view, or may have if this replica leads it
+	over        bool              // this replica has acted on a complaint
+}
+
+// earlierTerms is what earlier views mean for a short term.
+type earlierTerms struct {
+	resting message.MemberSet // the members that have complained about the last entered view
+
+	// A primary can earn a long term by overloading its predecessor. The views up to owedTo then last as long as its own
+	// has, or it could lead most of the time by complaining about all others.
+	owed   clock.Duration
+	owedTo message.View
 }
 
 // termQueues is how many times longer than the queue of blocks a short term is, because a hand-over empties and refills that.
 const termQueues = 256
 
-// OnComplaint notes a complaint. An early one concerns the previous primary. The view need not be entered, or V6 would let
-// a primary keep it by feigning a pull.
+// heedsComplaints reports whether a complaint would concern the target view, and not the previous one. The view need not
+// be entered, or V6 would let a primary keep it by feigning a pull. A sole voter has no term.
+func (c *Pacemaker) heedsComplaints() bool {
+	began := c.short.began
+	return !began.IsZero() && c.Now.Sub(began) >= c.Floor && c.Primary(c.Target()+1) != c.Primary(c.Target()) && !c.Learner()
+}
+
+// OnComplaint notes a client's complaint.
 func (c *Pacemaker) OnComplaint(from message.PublicKey) {
 	s := &c.short
-	soleVoter := c.Primary(c.Target()+1) == c.Primary(c.Target())
-	if s.complained.IsZero() && !s.began.IsZero() && c.Now.Sub(s.began) >= c.Floor && !soleVoter && !c.Learner() {
+	if s.complained.IsZero() && c.heedsComplaints() {
 		s.complained = c.Now
 		s.complainant = from
 	}
 }
+
+// OnOverdue is called if member i reports a request that it has submitted as overdue. At a backup that is a complaint,
+// whereas the primary gets every overdue request. No member shortens two terms in a row.
+func (c *Pacemaker) OnOverdue(i int) {
+	if !c.heedsComplaints() || c.earlier.resting.Has(i) {
+		return
+	}
+	c.short.members.Add(i)
+	if c.Primary(c.Target()) != c.Self {
+		c.OnComplaint(c.Members.At(i).Key)
+	}
+}
+
+// leastLength returns the length of a short term in a view, if blocks have not queued.
+func (c *Pacemaker) leastLength(v message.View) clock.Duration {
+	least := termTimeouts * c.peers.UnloadedTimeout()
+	if v <= c.earlier.owedTo {
+		return max(least, c.earlier.owed)
+	}
+	return least
+}
+
+func (c *Pacemaker) queueLength() clock.Duration { return termQueues * (c.queue.former - c.Floor/16) }
 
 // shortEnd returns when a complaint ends the term, or zero.
 func (c *Pacemaker) shortEnd() clock.Instant {
@@ -36,11 +75,34 @@ func (c *Pacemaker) shortEnd() clock.Instant {
 	if s.complained.IsZero() {
 		return clock.Instant{}
 	}
-	length := max(termTimeouts*c.peers.UnloadedTimeout(), termQueues*(c.queue.former-c.Floor/16))
+	length := max(c.leastLength(c.timing.target), c.queueLength())
 	if length >= c.termConfigured {
 		return clock.Instant{}
 	}
 	return part.Latest(s.began.Add(length), s.complained)
+}
+
+// closeShortTerm is called when a view is left.
+func (c *Pacemaker) closeShortTerm(left message.View) {
+	s := &c.short
+	earned := min(c.Now.Sub(s.began), c.queueLength(), c.termConfigured)
+	if !s.complained.IsZero() && earned > c.leastLength(left) {
+		c.earlier.owed = earned
+		c.earlier.owedTo = left + c.voters() - 2
+	}
+	if c.queue.entered {
+		c.earlier.resting = s.members
+	}
+	*s = shortTerm{}
+}
+
+func (c *Pacemaker) voters() (count message.View) {
+	for i := range c.N {
+		if c.Quorums.Power(i) > 0 {
+			count++
+		}
+	}
+	return count
 }
 
 // shortDeadline returns when checkShortTerm must act, or zero. The backups give the primary half a timeout to hand over.
@@ -72,10 +134,10 @@ func (c *Pacemaker) checkShortTerm() {
 	}
 	// A complaint that has not ended the view has reached too few replicas. An idle one must not suspect for ever.
 	if !s.complained.IsZero() && c.Now.Sub(s.complained) >= c.termLength()+c.termGrace() && !c.termEnded() {
-		*s = shortTerm{began: s.began}
+		*s = shortTerm{began: s.began, members: s.members}
 	}
 	if c.pool.Complain() {
-		c.OnComplaint(c.Members.At(c.Self).Key)
+		c.OnOverdue(c.Self)
 	}
 	if !c.Due(c.shortDeadline()) {
 		return

@@ -99,8 +99,12 @@ func (p *Pool) refundForwarded(n *kernel.Block) {
 	}
 	f.charged = max(f.charged-n.Size(), 0)
 	for i := range n.Requests() {
-		x := p.items[keyOf(&n.Requests()[i])]
-		if x != nil && !x.forwarded.IsZero() && p.Now.Sub(x.forwarded) <= p.peers.FlightTime() {
+		r := &n.Requests()[i]
+		x := p.items[keyOf(r)]
+		if x == nil || x.req.Size() > r.Size() { // its client may have given the primary a shorter one with the same key
+			continue
+		}
+		if !x.forwarded.IsZero() && p.Now.Sub(x.forwarded) <= p.peers.FlightTime() {
 			f.charged = max(f.charged-p.forwardCost(&x.req), 0)
 		}
 	}

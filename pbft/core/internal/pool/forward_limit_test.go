@@ -73,6 +73,7 @@ func TestDecisionsLowerTheCharge(t *testing.T) {
 		p := newPool(t, 5, 1)
 		list := queueKilobytes(p, message.PublicKey{1})
 		n := p.replica.Decide(list[0])
+		n.Notes.Accepted = p.Now
 		p.FlushRequests()
 		before := p.forwarding.charged
 		p.Now = p.Now.Add(delay)
@@ -81,6 +82,33 @@ func TestDecisionsLowerTheCharge(t *testing.T) {
 
 		require.Equal(t, n.Size()+refund, before-p.forwarding.charged, delay)
 	}
+}
+
+// The primary allows a member only twice the bytes that it has proposed, so nothing else may lower the charge (spec D6).
+func TestRefundsFollowThePrimarysBlocks(t *testing.T) {
+	refund := func(change func(*fixture, *message.Request), accepted bool) (refunded, blockBytes int) {
+		p := newPool(t, 5, 1)
+		r := queueKilobytes(p, message.PublicKey{1})[0]
+		p.FlushRequests()
+		change(p, &r)
+		n := p.replica.Decide(r)
+		n.Notes.Accepted = clock.Instant{}
+		if accepted {
+			n.Notes.Accepted = p.Now
+		}
+		before := p.forwarding.charged
+		p.refundForwarded(n)
+		return before - p.forwarding.charged, n.Size()
+	}
+
+	refunded, _ := refund(func(*fixture, *message.Request) {}, false)
+	require.Zero(t, refunded, "a pulled block may be old")
+
+	refunded, _ = refund(func(p *fixture, _ *message.Request) { p.Actions.Leave(2, nil) }, true)
+	require.Zero(t, refunded, "the replica forwards to the next primary by now")
+
+	refunded, blockBytes := refund(func(_ *fixture, r *message.Request) { r.Op = nil }, true)
+	require.Equal(t, blockBytes, refunded, "a shorter request with the same key was decided")
 }
 
 // Spec T9: a request that is in a block is not forwarded.
