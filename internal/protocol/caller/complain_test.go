@@ -72,6 +72,19 @@ func TestLongOperationGetsMoreTimeInTheFirstView(t *testing.T) {
 	require.Len(t, w.preferences, 4)
 }
 
+func TestBacklogGetsMoreTimeInTheFirstView(t *testing.T) {
+	w := newComplainer(t, 4)
+	for range 100 * opsPerFloor {
+		require.NoError(t, w.Submit(&Op{}))
+	}
+
+	w.waitUnanswered((backlogFloors + 1) * 2 * RetryMin)
+	require.Empty(t, w.preferences)
+
+	w.waitUnanswered(RetryMin)
+	require.Len(t, w.preferences, 4)
+}
+
 // A member that replies already would take the PREFER for a complaint.
 func TestChangeOfMembersIsNoComplaint(t *testing.T) {
 	w := newComplainer(t, 4)
