@@ -171,8 +171,8 @@ func (n *node) handle(from transport.Peer, frame []byte) {
 		n.certify(from, q)
 		return
 	}
-	if m.Kind() == message.KindPrefer {
-		return // every node replies, whatever the client prefers
+	if m.Kind() == message.KindPrefer || m.Kind() == message.KindFetchHealth {
+		return // every node replies, whatever the client prefers, and none has a term
 	}
 	list := m.(*message.Requests).List
 	n.frames = append(n.frames, len(list))

@@ -107,7 +107,9 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 
 				require.Greater(t, others.Load(), int64(5*75), "long requests are indivisible, and cost a little more")
 				require.Positive(t, greedy.Load())
-				require.Zero(t, c.reps[1].Status().View)
+				s := c.reps[1].Status()
+				require.EqualValues(t, s.View, s.Stats.Handovers, "nobody is deposed")
+				require.LessOrEqual(t, s.Stats.Handovers, uint64(2), "it complains only until it knows its latency (spec T13)")
 			})
 		})
 	}

@@ -34,15 +34,15 @@ func tryText(t *testing.T, cfg Config, load benchmarks.Load, how fidelity) Findi
 	return f
 }
 
-// A member that serves nobody costs a few timeouts (spec T11), and one that is only slow costs most of its term (spec T8). The
-// estimates agree with the full run.
-func TestFaultyMemberCostsAtMostItsTerm(t *testing.T) {
+// A member that serves nobody costs a few timeouts (spec T11), and so does one that is only slow (spec T13). The estimates
+// agree with the full run.
+func TestFaultyMemberCostsAFewTimeouts(t *testing.T) {
 	longtest.Slow(t)
 	const term = 10 * time.Second
 	cfg, load := oneRound(term, "replicas=1")
 	free := tryText(t, cfg, load, complete)
 
-	for parameters, share := range map[string]float64{servesNobody: 0.93, servesSlowly: 0.76} {
+	for parameters, share := range map[string]float64{servesNobody: 0.93, servesSlowly: 0.95} {
 		cfg.Faulty = parameters + ",overstay"
 		for _, how := range []fidelity{shortened, sampled, complete} {
 			f := tryText(t, cfg, load, how)
@@ -71,7 +71,8 @@ func TestHandoversAreNotViewChanges(t *testing.T) {
 
 func TestWaitIncludesUnansweredOperations(t *testing.T) {
 	cfg, load := oneRound(time.Minute, "replicas=0,client=omit")
-	load.For = 3 * timeoutFloor // the primary is deposed soon after that
+	load.For = 3 * timeoutFloor // the primary is replaced soon after that
+	load.Payload = 2 << 10      // the client does not complain of such an operation yet (spec T13)
 	load.Drain = 1
 
 	r, err := Run(t.Context(), cfg, load)
@@ -125,6 +126,7 @@ func TestParametersChangeWhatIsSent(t *testing.T) {
 		"statuses=omit":     kind(message.KindStatus),
 		"suspect":           kind(message.KindSuspect),
 		"pulls":             kind(message.KindFetch),
+		"complain":          kind(message.KindRequests),
 		"invented=5":        kind(message.KindRequests),
 		"votes=omit":        func(m message.Message) bool { return m.Kind() == message.KindCommit && m.(*message.Commit).View == 0 },
 		"mute":              status(func(s *message.Status) bool { return s.Mute }),

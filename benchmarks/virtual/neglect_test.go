@@ -11,12 +11,14 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
 )
 
-// secondTerm runs a light load until shortly before the term of replica 1 would end.
+// secondTerm runs a light load until shortly before the term of replica 1 would end. Its clients do not complain, so
+// only the backups judge the primary.
 func secondTerm(t *testing.T, parameters string) (*benchmarks.Result, *world) {
 	t.Helper()
 	cfg := Config{Signed: true, Term: 10 * time.Second, Faulty: parameters, Regions: regions.Config{Map: "50ms"}}
 	w, err := newWorld(cfg, &benchmarks.Load{Clients: 8, Outstanding: 1, Warm: time.Second, For: 17 * time.Second})
 	require.NoError(t, err)
+	w.uncomplaining = true
 	r, err := w.run(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, r.Unsafe)

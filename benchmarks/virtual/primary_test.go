@@ -68,6 +68,7 @@ func TestThrottlingPrimaryIsReplaced(t *testing.T) {
 		cfg.WindowBytes, cfg.BlockBytes = 1, 64<<10
 		cfg.Term = time.Hour
 	})
+	w.uncomplaining = true
 
 	r, _ := measured(t, w)
 
@@ -83,6 +84,7 @@ func TestOverloadKeepsTheView(t *testing.T) {
 		cfg.Regions, cfg.Bandwidth = regions.Config{Map: "50ms", Clients: "0"}, 4*megabit
 		cfg.Term = time.Minute
 		w := narrowUplinks(t, cfg, &benchmarks.Load{Clients: 64, Outstanding: 1000, Payload: 256, For: 30 * time.Second, Drain: time.Second})
+		w.uncomplaining = true
 		r, err := w.run(t.Context())
 		require.NoError(t, err)
 		if cfg.Signed && cfg.NoDispersal {

@@ -57,12 +57,13 @@ func TestFloodedBackupsAreNotPaused(t *testing.T) {
 }
 
 func TestFloodsOfBundlesAreOrdered(t *testing.T) {
+	const length = 1900 * time.Millisecond // an overdue flood is a complaint, which ends the term at 2 s (spec T13)
 	cfg := Config{Delay: 10 * time.Millisecond, Faulty: "own=25,size=64"}
-	single := runWith(t, cfg, 2*time.Second, nil).replicas[2].cpu.spent
+	single := runWith(t, cfg, length, nil).replicas[2].cpu.spent
 	for _, kind := range []string{"", ",flood-overdue", ",flood-reads"} {
 		cfg.Faulty = "own=25,bundle=256" + kind
 
-		w := runWith(t, cfg, 2*time.Second, nil)
+		w := runWith(t, cfg, length, nil)
 
 		require.Greater(t, w.replicas[2].cpu.spent-single, 40*256*w.costs().Operation, kind)
 	}

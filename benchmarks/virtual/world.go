@@ -43,6 +43,8 @@ type world struct {
 	tape     *benchmarks.Tape
 	origin   clock.Instant // start of the warm-up
 
+	uncomplaining bool // the clients' complaints are lost, so that a test sees the other rules alone
+
 	handovers handovers
 	timeout   time.Duration // the longest with which a correct replica has entered a view
 	unit      time.Duration // likewise, without the backoff

@@ -207,6 +207,21 @@ groups:
           summary: 'A primary of {{ $labels.job }} keeps exceeding its term.'
           runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
 
+      - alert: TwothirdsShortTerms
+        # Each member's count is the median over the targets, which a faulty replica cannot forge. If all terms are short,
+        # the cause is not a primary.
+        expr: |
+          quantile by (job, primary) (0.5, max by (job, instance, primary) (increase(twothirds_primary_short_terms_total[30m])))
+          > on (job) group_left 3 + 2 * quantile by (job) (
+            0.5, quantile by (job, primary) (0.5, max by (job, instance, primary) (increase(twothirds_primary_short_terms_total[30m])))
+          )
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Complaints keep ending the terms of replica {{ $labels.primary }} of {{ $labels.job }}, unlike the others.'
+          runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#terms-are-short
+
       - alert: TwothirdsSlowPrimary
         # The replicas that find the member slow have more voting power than f. One that is scraped twice counts once.
         # A faulty replica can forge any value and any label except job and instance. So a report has the power that its

@@ -295,6 +295,54 @@ tests:
               summary: "A primary of twothirds keeps exceeding its term."
               runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#a-primary-exceeds-its-term
 
+  # Each term of replica 1 ends early, and one target says so of replica 2. In the other cluster, all terms are short.
+  - interval: 3m
+    input_series:
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="0", instance="r0"}'
+        values: 0+0x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="1", instance="r0"}'
+        values: 0+2x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="2", instance="r0"}'
+        values: 0+0x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="0", instance="r1"}'
+        values: 0+0x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="1", instance="r1"}'
+        values: 0+2x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="2", instance="r1"}'
+        values: 0+0x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="0", instance="r2"}'
+        values: 0+0x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="1", instance="r2"}'
+        values: 0+2x10
+      - series: 'twothirds_primary_short_terms_total{job="twothirds", primary="2", instance="r2"}'
+        values: 0+100x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="0", instance="r0"}'
+        values: 0+20x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="1", instance="r0"}'
+        values: 0+22x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="2", instance="r0"}'
+        values: 0+20x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="0", instance="r1"}'
+        values: 0+20x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="1", instance="r1"}'
+        values: 0+22x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="2", instance="r1"}'
+        values: 0+20x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="0", instance="r2"}'
+        values: 0+20x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="1", instance="r2"}'
+        values: 0+22x10
+      - series: 'twothirds_primary_short_terms_total{job="crowded", primary="2", instance="r2"}'
+        values: 0+20x10
+    alert_rule_test:
+      - alertname: TwothirdsShortTerms
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: "twothirds", primary: "1", severity: "warning"}
+            exp_annotations:
+              summary: "Complaints keep ending the terms of replica 1 of twothirds, unlike the others."
+              runbook_url: https://github.com/twothirds-bft/twothirds/blob/HEAD/docs/monitoring.md#terms-are-short
+
   # With f = 2, voting power 3 finds replica 4 slow for a while. Only power 2 says so of replica 3, and replica 1 is scraped twice.
   - interval: 1m
     input_series:

@@ -21,7 +21,7 @@ func TestParseExplainsErrors(t *testing.T) {
 		"own=10001":             "from 0 to 10000",
 		"size=100":              "set own or invented",
 		"cover=5,flood-overdue": "set own or invented",
-		"large=5":               "set cover, fill or frame",
+		"large=5":               "set cover, fill, frame or overload",
 		"ramp=5,direct=omit":    "remove one of them",
 		"replicas=":             "such as 1 or 1+2",
 		"replicas=1+1":          "different replicas",

@@ -1,5 +1,6 @@
 // Package patience decides when a backup suspects a primary that makes progress, but neglects the backup's clients. It
-// implements rule T11 of docs/protocol/timers.md, which gives the purpose and the bound.
+// implements rule T11 of docs/protocol/timers.md, which gives the purpose and the bound. A [Meter] decides when such a
+// client complains itself (T13), and meter.go explains that.
 //
 // The package is pure, and sees no request or message. The core tells a [Judge] which request it times, which ones are
 // decided, and how far its own execution has come. A wrong verdict can cost a view, but never safety.
@@ -68,5 +69,5 @@
 //   - With equal powers, the patience outlasts the term once f members other than the primary and its successor count as
 //     deposed. So if the rule misjudges a load, it soon stops ending views.
 //   - The rule does not bound the harm of a faulty primary, which can stay just below the patience, or reduce the wait
-//     through clients of its own. Only the term does (T8).
+//     through clients of its own. Only the term does (T8), which a complaint shortens (T13).
 package patience

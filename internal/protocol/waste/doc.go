@@ -30,7 +30,7 @@
 //
 //	what a correct member sends              its limit                what earns the credit
 //	votes and pieces                         a few for each block     each decided block
-//	the same, for abandoned blocks           the window (N1, P4)      each view or epoch, which fills it
+//	the same, for abandoned blocks           the window (N1, P4)      each view, by its length, and each epoch
 //	retransmissions, pings and answers       one set an interval (S3) time
 //	requests that the pool does not admit    its charge (T9)          time, decided requests and their bytes
 //	the same again, once they are uncached   1,024 at a time (T9)     a sixteenth of the clients' waste
@@ -45,6 +45,11 @@
 // Only the protocol loop learns whether valid requests are admitted. Until it has charged for them, their reader goes on
 // with the next frames. Those are charged too, so the pause begins later and lasts longer, up to its limit of ten seconds.
 //
+// # The volume of requests (volume.go)
+//
+// The requests of invented clients are valid, and cost no debt as long as the pool admits them. So a link is also paused
+// while their bytes exceed what T9 lets a correct member forward.
+//
 // # Free frames of members (members.go, ledger.go)
 //
 // A member pays for every frame except these, which are useful, or which this replica cannot judge:
@@ -54,7 +59,8 @@
 //   - One LEAVE with evidence in each view.
 //   - Valid frames of a later epoch.
 //   - All frames of the primary, from its NEW-VIEW on.
-//   - All frames while the replica suspects the primary, changes views or does not take part yet (R6).
+//   - All frames while the replica suspects the primary, changes views or does not take part yet (R6). Here and below, a
+//     suspicion that follows only from a complaint does not count, because anybody can cause one (T13).
 //
 // Late frames look useless too. So the frames that credit would pay for are free while the replica lags, which means that a
 // weak quorum has decided more than an interval of blocks that it has not passed to its executor. Except for requests, they
@@ -62,7 +68,8 @@
 //
 // # Clients (clients.go)
 //
-// A client pays for a frame that fails validation. If its kind can carry signatures, it is priced as if it were full of them.
+// A client pays for a complaint, and for a frame that fails validation. If its kind can carry signatures, that frame is priced
+// as if it were full of them.
 // A client also pays for the requests that the pool does not admit, except while the replica lags, suspects the primary,
 // changes views or does not take part yet. Requests that the application rejects (X2), reads and other valid questions are
 // free, because a gateway's users decide how many of those it sends.

@@ -49,13 +49,19 @@ func (c *Pacemaker) OnComplaint(from message.PublicKey) {
 // OnOverdue is called if member i reports a request that it has submitted as overdue. At a backup that is a complaint,
 // whereas the primary gets every overdue request. No member shortens two terms in a row.
 func (c *Pacemaker) OnOverdue(i int) {
-	if !c.heedsComplaints() || c.earlier.resting.Has(i) {
+	if !c.heedsComplaints() || c.earlier.resting.Has(i) || c.executionLags() {
 		return
 	}
 	c.short.members.Add(i)
 	if c.Primary(c.Target()) != c.Self {
 		c.OnComplaint(c.Members.At(i).Key)
 	}
+}
+
+// executionLags reports whether a slow application may be what holds up the primary. Members then report their requests to
+// all under every primary (spec T9), which is no reason to keep the terms short.
+func (c *Pacemaker) executionLags() bool {
+	return c.Applied() < c.Dispatched() && c.Now.Sub(c.Block(c.Applied()+1).Notes.Dispatched) >= c.Floor/4
 }
 
 // leastLength returns the length of a short term in a view, if blocks have not queued.
