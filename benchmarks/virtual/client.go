@@ -60,7 +60,7 @@ func newClient(w *world, i int) *client {
 		Ended:     func(x *caller.Call) { c.ended = append(c.ended, x) },
 	}, w.now)
 	for _, r := range w.replicas {
-		c.connect(r, w.now.Add(w.handshake(c, r)))
+		c.connect(r)
 	}
 	return c
 }

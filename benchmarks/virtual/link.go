@@ -20,12 +20,13 @@ type link struct {
 }
 
 // connect gives a client a new link to a replica.
-func (c *client) connect(r *replica, upAt clock.Instant) {
+func (c *client) connect(r *replica) {
 	l := &link{client: c, replica: r, life: r.cpu.life, up: true, in: newFlow(&r.in)}
 	l.reader = reader{w: c.w, source: l.in}
 	c.links[r.at] = l
+	r.preferences.Forget(c.key)
 	r.rations.FromClient(c.w.now, c.key, nil) // its HELLO begins the key's probation
-	c.own.LinkUp(r.at, upAt)
+	c.own.LinkUp(r.at, c.w.now)
 }
 
 // closed reports whether the replica's process has ended.
@@ -69,22 +70,13 @@ func (w *world) apart(c *client, r *replica, bytes int) time.Duration {
 // handshakes is the number of one-way delays needed to connect: one round trip for TCP and one for TLS.
 const handshakes = 4
 
-// handshake returns how long a client would need to connect. Its first links are up at once, but it must learn that time,
-// from which it estimates the latency of the cluster (spec X2, T13).
-func (w *world) handshake(c *client, r *replica) time.Duration {
-	if w.places == nil {
-		return 0
-	}
-	return handshakes * w.places.Delay(w.places.Client(c.at), w.places.Replica(r.at))
-}
-
 // openLinks connects the clients to a replica whose process has started.
 func (w *world) openLinks(r *replica) {
 	life := r.cpu.life
 	for _, c := range w.clients {
 		w.after(handshakes*w.near(c, r, 0), func() {
 			if r.cpu.life == life {
-				c.connect(r, w.now)
+				c.connect(r)
 				c.wake()
 			}
 		})

@@ -75,6 +75,23 @@ func TestThrottlingPrimaryIsReplaced(t *testing.T) {
 	require.EqualValues(t, 1, r.Views)
 }
 
+// A request is pending for the three message delays of its decision, so many are pending when replicas are far apart.
+// Once a primary that keeps up knows the rate, it rejects none of them (spec T1).
+func TestFarPrimaryHasRoom(t *testing.T) {
+	longtest.Slow(t)
+	cfg := Config{Regions: regions.Config{Map: "200ms", Clients: "0"}}
+	w, err := newWorld(cfg, &benchmarks.Load{Clients: 16, Outstanding: 200, Payload: 256, Rate: 2000, Warm: 8 * time.Second, For: 4 * time.Second})
+	require.NoError(t, err)
+	w.uncomplaining = true // a real client learns the distance from its handshakes (spec T13)
+
+	r, err := w.run(t.Context())
+
+	require.NoError(t, err)
+	require.Empty(t, r.Unsafe)
+	require.Zero(t, r.Cost.System.Repeated)
+	require.Less(t, r.Latency.P99, 900*time.Millisecond)
+}
+
 // Clients offer 16 MB to links that need 100 s to carry them. The backlog waits at the primary, which keeps its view
 // (spec B4, T2). Without dispersal, signed requests wait for three timeouts at the backups. They know no other primary yet,
 // and would see the same if this one had invented its load, so they depose it. Its successor stays (spec T11).

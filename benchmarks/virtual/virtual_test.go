@@ -196,13 +196,3 @@ func TestErrors(t *testing.T) {
 	_, err = virtual.Run(t.Context(), virtual.Config{}, load)
 	require.ErrorIs(t, err, benchmarks.ErrLoad, "n=4 tolerates one")
 }
-
-// A request is pending for the three message delays of its decision, so many are pending when replicas are far apart.
-// Once a primary that keeps up knows the rate, it rejects none of them (spec T1).
-func TestFarPrimaryHasRoom(t *testing.T) {
-	longtest.Slow(t)
-	cfg := virtual.Config{Regions: regions.Config{Map: "200ms", Clients: "0"}}
-	r := play(t, cfg, benchmarks.Load{Clients: 16, Outstanding: 200, Payload: 256, Rate: 2000, Warm: 8 * time.Second, For: 4 * time.Second})
-	require.Zero(t, r.Cost.System.Repeated)
-	require.Less(t, r.Latency.P99, 900*time.Millisecond)
-}

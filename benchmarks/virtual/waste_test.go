@@ -57,8 +57,9 @@ func TestFloodedBackupsAreNotPaused(t *testing.T) {
 }
 
 func TestFloodsOfBundlesAreOrdered(t *testing.T) {
-	const length = 1900 * time.Millisecond // an overdue flood is a complaint, which ends the term at 2 s (spec T13)
+	const length = 2 * time.Second
 	cfg := Config{Delay: 10 * time.Millisecond, Faulty: "own=25,size=64"}
+	cfg.Term = length // an overdue flood is a complaint, which would give those runs another term (spec T13)
 	single := runWith(t, cfg, length, nil).replicas[2].cpu.spent
 	for _, kind := range []string{"", ",flood-overdue", ",flood-reads"} {
 		cfg.Faulty = "own=25,bundle=256" + kind

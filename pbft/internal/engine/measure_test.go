@@ -115,3 +115,22 @@ func TestMeterChargesThePrimary(t *testing.T) {
 	assert.EqualValues(t, 1, m.Under(1).Operations.Load())
 	assert.Equal(t, new(measure.Primary), m.Under(0))
 }
+
+func TestShortTermsAreCountedForPrimaryAndComplainant(t *testing.T) {
+	m := meter{Replica: new(measure.Replica)}
+	left := []core.Left{
+		{View: 0, Primary: 0, Cause: core.CauseComplaint, Complainant: core.Complainant{Member: true, Replica: 2}},
+		{View: 1, Primary: 1, Cause: core.CauseComplaint},
+		{View: 2, Primary: 2, Cause: core.CauseTerm},
+	}
+
+	for range 2 {
+		m.onStatus(&Status{Core: core.Status{View: 3, Target: 3}, Left: left})
+	}
+
+	assert.EqualValues(t, 1, m.Under(0).ShortTerms.Load())
+	assert.EqualValues(t, 1, m.Under(1).ShortTerms.Load())
+	assert.Zero(t, m.Under(2).ShortTerms.Load())
+	assert.EqualValues(t, 1, m.Under(2).Complaints.Load())
+	assert.EqualValues(t, 1, m.ClientComplaints.Load())
+}
