@@ -57,7 +57,7 @@ func (t *Turn) settleForm(f Form, s message.Seq, size int) Form {
 	if t.trials.sends(f) {
 		t.chargeTrial(s, size)
 		// A request cannot be divided, so the trial of a large one might cost the view. Its pieces take two hops.
-		if t.cost(f, size) > 2*t.cost(Pieces, size)+t.FlightTime {
+		if t.cost(f, size) > 2*t.cost(Pieces, size)+t.linkTime() {
 			t.trials.left = 0
 			f = Pieces
 		}

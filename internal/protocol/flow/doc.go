@@ -23,7 +23,8 @@
 // # The cost of delivery (B7, delivery.go)
 //
 // A block is delivered when a quorum has prepared it. Until then, it is late from t after its proposal, or from 1.5t if it
-// is dispersed. A round collects the deliveries in one form until it has lasted floor/4 + t and has 4 KB. It gives
+// is dispersed. A round collects the deliveries in one form until it has lasted floor/4 + t, has 4 KB, and
+// either includes a block that was proposed after it began or leaves none undelivered. It gives
 //
 //	sample = (time during which any of its blocks was late + t/16) / bytes
 //
@@ -41,15 +42,17 @@
 //
 // # Bytes in flight (B4, flight.go)
 //
-// The undecided bytes in each form are limited to what is delivered in the flight time F. The limit grows step by step,
-// as in TCP's slow start. Later views start lower, because the load may have caused the view change.
+// The undecided bytes in each form are limited to what is delivered in the link time, which is the flight time F
+// without the queues that Qmin may include. The limit grows step by step, as in TCP's slow start. Later views start from
+// what the previous one decided, because the links may be full.
 //
 //	F              = floor/2 + 3 * Qmin + 4 * sync
+//	link time      = max(floor/2 + 3 * min(Qmin, 3t) + 4 * sync, min(F, timeout/2))
 //	distance       = 2 KB for each millisecond of min(Qmin, 1 s)
 //	cold limit     = max(256 KB, distance)
-//	start          = cold limit in view 0, and min(cold limit, 64 KB + distance) in later views
+//	start          = cold limit in view 0, and min(cold limit, 16 KB + distance) in later views
 //	growth limit   = max(start, previous, 4 * peak) / weight
-//	measured limit = max((F + fixed delay) / cost, 16 KB / weight), or the growth limit while there is no sample
+//	measured limit = max((link time + fixed delay) / cost, 16 KB / weight), or the growth limit while there is no sample
 //	flight limit   = min(measured limit, growth limit)
 //
 // The weight is k for whole blocks while dispersal is in use, and otherwise 1. The peak is the most weighted bytes that
@@ -115,5 +118,5 @@
 // A trial of whole blocks first waits until all dispersed blocks are delivered. If whole blocks turn out to cost three times
 // as much as pieces, the pause is 64 rounds at once. The trial is abandoned if a large request gives a block with
 //
-//	cost as a whole > 2 * cost in pieces + F
+//	cost as a whole > 2 * cost in pieces + link time
 package flow

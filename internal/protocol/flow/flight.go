@@ -23,6 +23,16 @@ func FlightTime(floor, baseRTT, sync clock.Duration) clock.Duration {
 	return floor/2 + 3*baseRTT + 4*sync
 }
 
+// linkTime is the flight time without the part that queues have added. If the links were full during all recent pings,
+// Qmin measures their queues and not the distance. More bytes in flight would then lengthen those queues, until a decision
+// took longer than the timeout. The first estimate of an idle link is three round trips, so that much counts (spec B4).
+// Busy processors delay pings too, and need more in flight, so the queues count as far as half of the timeout covers them.
+func (t *Turn) linkTime() clock.Duration {
+	queues := max(t.BaseRTT-3*t.RoundTrip, 0)
+	covered := min(t.FlightTime, t.Timeout/2)
+	return max(t.FlightTime-3*queues, covered)
+}
+
 // ColdLimit returns how many bytes may be in flight while nothing is measured. It grows with the round trip, as the
 // timeout does.
 func ColdLimit(baseRTT clock.Duration) int { return max(ColdBytes, distanceBytes(baseRTT)) }
@@ -49,15 +59,15 @@ func (t *Turn) measuredLimit(f Form) int {
 	if !t.delivery.measured() {
 		return t.growthLimit(f)
 	}
-	return max(t.delivers(f, t.FlightTime+t.fixedDelay()), int(flightBytesMin/t.linkWeight(f)))
+	return max(t.delivers(f, t.linkTime()+t.fixedDelay()), int(flightBytesMin/t.linkWeight(f)))
 }
 
 // growthLimit lets the bytes in flight rise only step by step, because the burst that a traffic shaper lets through
 // makes small blocks look too fast.
 func (t *Turn) growthLimit(f Form) int {
 	cold := ColdLimit(t.BaseRTT)
-	if t.View > 0 { // too many bytes in flight may have ended the previous view
-		cold = min(cold, ColdBytes/flightGrowth+distanceBytes(t.BaseRTT))
+	if t.View > 0 { // the links may be full, and the previous view has shown how much they carry
+		cold = min(cold, flightBytesMin+distanceBytes(t.BaseRTT))
 	}
 	weighted := max(int64(cold), int64(t.delivery.inherited), flightGrowth*t.delivery.peak)
 	return int(min(weighted/t.linkWeight(f), 1<<29))

@@ -22,6 +22,20 @@ func TestOnlyNarrowLinksShrinkBlocks(t *testing.T) {
 	}
 }
 
+// Distance raises the flight limit, but pings that have waited in a queue do not (spec B4).
+func TestQueuesDoNotRaiseTheFlightLimit(t *testing.T) {
+	limit := func(baseRTT clock.Duration) int {
+		c := newPrimary()
+		measuredAt(c, Pieces, msec)
+		c.BaseRTT = baseRTT
+		c.FlightTime = FlightTime(c.Floor, baseRTT, 0)
+		return c.flightLimit(Pieces)
+	}
+
+	require.Greater(t, limit(3*nearTrip), limit(nearTrip))
+	require.Equal(t, limit(3*nearTrip), limit(10*nearTrip))
+}
+
 // Spec B4: the next block waits only while the measured links still carry the pieces of the last one.
 func TestWhenABlockWaitsForPieces(t *testing.T) {
 	for name, tc := range map[string]struct {
