@@ -53,4 +53,8 @@ func TestSpareCapacityNeedsNoBudget(t *testing.T) {
 	p.budgets[1].used = relayBurst
 	addObligations(p, 2, 1, 0)
 	require.Zero(t, offer(p, 1, forwardedBy(1), false), "another request waits for a block")
+
+	p = newPool(t, 4, 2)
+	p.budgets[1].used = relayBurst
+	require.Zero(t, offer(p, 1, forwardedBy(1), false), "a backup does not know the primary's capacity")
 }
