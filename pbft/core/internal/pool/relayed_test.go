@@ -53,8 +53,15 @@ func TestSpareCapacityNeedsNoBudget(t *testing.T) {
 	p.budgets[1].used = relayBurst
 	addObligations(p, 2, 1, 0)
 	require.Zero(t, offer(p, 1, forwardedBy(1), false), "another request waits for a block")
+}
 
-	p = newPool(t, 4, 2)
-	p.budgets[1].used = relayBurst
-	require.Zero(t, offer(p, 1, forwardedBy(1), false), "a backup does not know the primary's capacity")
+func TestBackupRefillsNoBudget(t *testing.T) {
+	p := newPool(t, 4, 2)
+	require.Equal(t, relayBurst>>14, offer(p, 1, forwardedBy(1), false))
+
+	p.Now = p.Now.Add(60 * clock.Second)
+	require.Zero(t, offer(p, 2, forwardedBy(1), false))
+
+	p.Actions.Leave(2, nil)
+	require.Equal(t, relayBurst>>14, offer(p, 3, forwardedBy(1), false), "its turn has come")
 }
