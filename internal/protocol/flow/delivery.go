@@ -162,31 +162,19 @@ func (t *Turn) measureDelivery(through message.Seq) {
 	}
 	trip := t.RoundTrip
 	first := d.blocks[0]
-	last := d.blocks[count-1]
 	alone := !first.at.Before(d.lastAt)
 	f, late := d.deliver(t.Now, count, trip)
 	if alone && trip > 0 {
 		d.delays[1] = d.delays[0]
 		d.delays[0] = max(late-f.hops()*t.cost(f, first.bytes), 0)
 	}
+	r := &d.gauges[f].round
 	switch {
 	case t.trials.endsWith(through):
 		t.endTrial()
-	case !t.trials.tries(f) && t.roundComplete(f, last):
+	case !t.trials.tries(f) && r.bytes >= roundBytesMin && t.Now.Sub(r.began) >= t.Floor/4+trip:
 		t.endRound(f, late > trip+t.Floor/64)
 	}
-}
-
-// roundComplete reports whether the round of a form gives a sample, now that the block last is delivered.
-//
-// Blocks that are in flight together share the links, so they are delivered in a burst. A round that ended within the
-// burst would get their time, and the next one would get their bytes and seem several times faster than the links. A round
-// therefore outlasts the blocks that were in flight when it began (spec B7).
-func (t *Turn) roundComplete(f Form, last sentBlock) bool {
-	r := &t.delivery.gauges[f].round
-	longEnough := r.bytes >= roundBytesMin && t.Now.Sub(r.began) >= t.Floor/4+t.RoundTrip
-	burstOver := len(t.delivery.blocks) == 0 || !last.at.Before(r.began)
-	return longEnough && burstOver
 }
 
 // deliver moves the oldest blocks to the round of their form. It returns that form, and how much longer than its

@@ -51,24 +51,6 @@ func TestOnlyLastingQueuesRaiseTheCost(t *testing.T) {
 	}
 }
 
-// Eight blocks share a link that takes 2 ms for a KB. The last six are delivered together, just after the second (spec B7).
-func TestBurstOfDeliveriesSharesItsRound(t *testing.T) {
-	c := newPrimary()
-	for range 8 {
-		sendBlock(c, Pieces, 50<<10)
-	}
-	deliverAfter(c, 400*msec)
-	deliverAfter(c, 400*msec)
-	for range 6 {
-		deliverAfter(c, msec)
-	}
-
-	sendBlock(c, Pieces, 50<<10)
-	deliverAfter(c, 200*msec)
-
-	require.Greater(t, c.costPerKB(Pieces), msec)
-}
-
 // Neither an assumption nor the burst that a traffic shaper lets through outlasts the first queue (spec B7).
 func TestFirstQueueReplacesTheCostOfALightLoad(t *testing.T) {
 	c := newPrimary()

@@ -23,8 +23,7 @@
 // # The cost of delivery (B7, delivery.go)
 //
 // A block is delivered when a quorum has prepared it. Until then, it is late from t after its proposal, or from 1.5t if it
-// is dispersed. A round collects the deliveries in one form until it has lasted floor/4 + t, has 4 KB, and
-// either includes a block that was proposed after it began or leaves none undelivered. It gives
+// is dispersed. A round collects the deliveries in one form until it has lasted floor/4 + t and has 4 KB. It gives
 //
 //	sample = (time during which any of its blocks was late + t/16) / bytes
 //
