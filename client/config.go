@@ -101,7 +101,8 @@ type Config struct {
 	// RetryMin and RetryMax bound the timeout after which an unanswered request is sent to all replicas. The first
 	// timeout follows the measured latency, as in RFC 6298, and is extended while the chosen replica makes progress.
 	// Later ones double, and each gets a random jitter of up to a quarter. All grow in proportion while more bytes are
-	// outstanding than usual. The defaults are 250 ms and 5 s.
+	// outstanding than usual. The defaults are 250 ms and 5 s. A longer RetryMin also makes the client slower to
+	// complain about a primary that keeps it waiting.
 	//
 	// If RetryMax is zero, timeouts can reach a minute where the size of the requests calls for it, so that
 	// copies cannot fill the replicas' links. Any other value does not stretch, which gives up that protection. If

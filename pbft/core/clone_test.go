@@ -47,6 +47,7 @@ func TestCloneIsDeep(t *testing.T) {
 			record.Index(record.Len() - 1).FieldByName("Forgotten").Set(reflect.ValueOf(&core.ForgottenError{}))
 			record.Index(record.Len() - 1).FieldByName("Forked").Set(reflect.ValueOf(&core.ForkedError{}))
 			lengthen(field(full, "pool"))
+			lengthen(field(full, "pool", "complaint"))
 			for _, name := range []string{"checkpoints", "computed"} {
 				extend(field(full, "kernel", "outbox", name))
 			}

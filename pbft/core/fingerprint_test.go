@@ -93,6 +93,7 @@ func TestFingerprintCoversEveryField(t *testing.T) {
 			for k := 0; ; {
 				d := c.h.core.Clone()
 				lengthen(field(d, "pool"))
+				lengthen(field(d, "pool", "complaint"))
 				extend(field(d, "kernel", "outbox", "computed"))
 				hold(d)
 				was := d.Fingerprint()

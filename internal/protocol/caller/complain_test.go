@@ -85,6 +85,35 @@ func TestBacklogGetsMoreTimeInTheFirstView(t *testing.T) {
 	require.Len(t, w.preferences, 4)
 }
 
+// A new client learns the view from the answers to its opening, whose latency is thus the present primary's.
+func TestFirstViewNeedNotBeViewZero(t *testing.T) {
+	w := newComplainer(t, 4)
+	w.Caller = New(w.cfg, w.now)
+	w.distance.took = ms
+	w.Open()
+	w.waitUnanswered(ms)
+	for i := range 2 {
+		w.Hear(i, &message.Replies{View: 5}, w.now)
+	}
+	w.answer("")
+	require.NoError(t, w.Submit(&Op{}))
+
+	w.waitUnanswered(4 * RetryMin)
+	require.Empty(t, w.preferences)
+
+	w.waitUnanswered(RetryMin)
+	require.Len(t, w.preferences, 4)
+}
+
+func TestShortRetryMinHastensNoComplaint(t *testing.T) {
+	w := &complainer{oneThread: newOneThread(t, func(cfg *Config) { cfg.RetryMin = ms }), answering: 4}
+	require.NoError(t, w.Submit(&Op{}))
+
+	w.waitUnanswered(4 * RetryMin)
+
+	require.Empty(t, w.preferences)
+}
+
 // A member that replies already would take the PREFER for a complaint.
 func TestChangeOfMembersIsNoComplaint(t *testing.T) {
 	w := newComplainer(t, 4)

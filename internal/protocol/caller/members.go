@@ -22,7 +22,8 @@ func (c *Caller) SetMembers(members *message.Members, now clock.Instant) {
 	c.route.primary = members.Index(members.Primary(c.view))
 	c.route.choose(c.route.primary, now)
 	c.resetRepliers(quiet)
-	c.meter.NewPrimary(c.oldestLaunch(), now)
+	c.measureNextPrimary(now)
+	c.viewKnown = false
 	c.flow.renew(now)
 	c.window.restart(c.launches, now)
 	c.withheld, c.wrongGenesis = nil, nil

@@ -80,7 +80,7 @@ func (c *Caller) resetRepliers(quiet []message.ReplicaID) {
 	slices.SortFunc(r.order, func(a, b int) int { return bytes.Compare(lots[a][:], lots[b][:]) })
 }
 
-// quietMembers returns the members that will have been told to be quiet if the PREFERs that are due are never sent.
+// quietMembers returns the members whose last PREFER told them to be quiet. One that is only due does not count.
 func (c *Caller) quietMembers() (ids []message.ReplicaID) {
 	r := &c.repliers
 	for i := range r.members {

@@ -60,7 +60,9 @@
 // as deposed if all of these hold:
 //
 //   - A SUSPECT was among the reasons for leaving its view.
-//   - Its term had more than two timeouts left. Faulty members can add SUSPECTs to any regular hand-over.
+//   - This replica's own wait exceeded half its patience, its timer had fired (T1, V6), or the primary was down (V9).
+//     Anybody can cause the suspicions of others by complaining (T13).
+//   - Its term had more than two timeouts left, and its short term was not over. Faulty members can add SUSPECTs to any regular hand-over.
 //   - Its view was entered, or the timer for its NEW-VIEW was extended (V6). Any other view says nothing about the load.
 //
 // # Invariants

@@ -10,6 +10,7 @@ import (
 // during a hand-over, and a member could fill the executor in order to earn a long term.
 type queue struct {
 	former clock.Duration // q, as of the last view that this replica has left
+	source message.View   // the view in which that queue was measured
 
 	entered bool           // the target view has been entered
 	sampled bool           // one of its blocks has been timed
@@ -43,7 +44,7 @@ func (c *Pacemaker) blockQueued() clock.Duration {
 
 // closeQueue is called when a view is left. An entered view without a block was idle, or else so full that nothing got
 // through. Half of the older value remains, because the measure is noisy.
-func (c *Pacemaker) closeQueue() {
+func (c *Pacemaker) closeQueue(left message.View) {
 	q := &c.queue
 	most := c.Floor / 3
 	switch {
@@ -54,5 +55,9 @@ func (c *Pacemaker) closeQueue() {
 	case !q.sampled && !c.timing.succeeded:
 		q.average = most
 	}
-	*q = queue{former: max(min(q.average, most), q.former/2)}
+	if measured := min(q.average, most); measured >= q.former/2 {
+		*q = queue{former: measured, source: left}
+	} else {
+		*q = queue{former: q.former / 2, source: q.source}
+	}
 }

@@ -13,7 +13,7 @@ type shortTerm struct {
 	began       clock.Instant     // when a quorum had left the earlier views; zero until then
 	complained  clock.Instant     // the first complaint about this view, or zero
 	complainant message.PublicKey // its sender
-	members     message.MemberSet // that have complained about this view, or may have if this replica leads it
+	members     message.MemberSet // whose reports in this view were complaints, or would have been at a backup
 	over        bool              // this replica has acted on a complaint
 }
 
@@ -94,7 +94,7 @@ func (c *Pacemaker) closeShortTerm(left message.View) {
 	earned := min(c.Now.Sub(s.began), c.queueLength(), c.termConfigured)
 	if !s.complained.IsZero() && earned > c.leastLength(left) {
 		c.earlier.owed = earned
-		c.earlier.owedTo = left + c.voters() - 2
+		c.earlier.owedTo = c.queue.source + c.voters() - 1 // a primary that lets blocks queue must earn nothing for itself
 	}
 	if c.queue.entered {
 		c.earlier.resting = s.members

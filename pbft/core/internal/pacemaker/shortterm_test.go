@@ -85,9 +85,9 @@ func TestLoneSuspicionBlamesNobodyAndEnds(t *testing.T) {
 // The other backups have computed a shorter term, and replace the primary before this one would.
 func TestShortTermIsNoDeposition(t *testing.T) {
 	for name, tc := range map[string]struct{ complained, timedOut, deposed bool }{
-		"without a complaint": {deposed: true},
-		"after a complaint":   {complained: true},
-		"T1 has fired too":    {complained: true, timedOut: true, deposed: true},
+		"only others have the complaint": {},
+		"after a complaint":              {complained: true},
+		"T1 has fired too":               {complained: true, timedOut: true, deposed: true},
 	} {
 		c := inFirstView(t, 3)
 		c.queue.former = c.Floor / 8
@@ -164,17 +164,25 @@ func TestFormerPrimaryLetsTheMemberRestToo(t *testing.T) {
 	require.NotZero(t, c.shortEnd())
 }
 
-func TestEarnedTermIsOwedToTheNextViews(t *testing.T) {
+func TestEarnedTermIsOwedUntilTheQueuesPrimaryLeadsAgain(t *testing.T) {
 	const lasted = 20 * clock.Second
-	c := inFirstView(t, 3)
-	c.queue.former = c.Floor / 3
-	c.complainAfter(lasted)
-	var lengths []clock.Duration
-	for _, view := range []message.View{1, 2, 4} {
-		c.enter(view)
-		c.queue.former = 0
-		lengths = append(lengths, c.complainAfter(c.Floor)-c.Floor/2)
-	}
+	const short = 2 * clock.Second
+	for source, want := range map[message.View][]clock.Duration{
+		3: {lasted, lasted, short}, // the predecessor of view 4
+		2: {lasted, short, short},
+	} {
+		c := inFirstView(t, 3)
+		c.enter(4)
+		c.queue.former = c.Floor / 3
+		c.queue.source = source
+		c.complainAfter(lasted)
+		var lengths []clock.Duration
+		for _, view := range []message.View{5, 6, 8} {
+			c.enter(view)
+			c.queue.former = 0
+			lengths = append(lengths, c.complainAfter(c.Floor)-c.Floor/2)
+		}
 
-	require.Equal(t, []clock.Duration{lasted, lasted, 4 * c.Floor}, lengths)
+		require.Equal(t, want, lengths, "queue of view %d", source)
+	}
 }
