@@ -18,6 +18,7 @@ var Stalling = []Behaviour{
 	{"stretch-term", "as primary, orders in rare blocks, answers pings late and never hands over; breaks terms that pause between blocks", "A94", newStretchTerm},
 	{"cut-terms", "claims to be mute, suspects every primary and gives requests to one replica alone; breaks primaries that resign early for a backup", "A94", newCutTerms},
 	{"regain-turn", "gives the others evidence against itself, claims to be mute and suspects every primary; breaks rotations in which a convicted member can make other views fail", "A95", newRegainTurn},
+	{"complain", "complains about every other primary, with an overdue request of its own; breaks terms that a complaint ends at once", "spec T13", newComplain},
 }
 
 // goal returns the function that says which requests a primary leaves out of its view.

@@ -5,7 +5,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// This file has the behaviours that attack the length of terms (spec T8).
+// This file has the behaviours that attack the length of terms (spec T8, T13).
 
 // newOverstay orders every request promptly and never resigns, so that only the term can end its view.
 func newOverstay(e *Env) Sender {
@@ -40,6 +40,17 @@ func newCutTerms(e *Env) Sender {
 		if to == victim && e.Draw("request", 4) == 0 {
 			openings++
 			e.Send(to, &message.Requests{List: []message.Request{e.inventedOpening(0, openings)}})
+		}
+	})
+}
+
+// newComplain reports a request of its own as overdue with each ping, which backups take for a complaint. The request's
+// session cannot exist, so it adds no load.
+func newComplain(e *Env) Sender {
+	complaint := &message.Requests{List: e.uselessRequests(1)[:1], Overdue: true}
+	return alongWith(e, func(to message.ReplicaID, s *message.Status) {
+		if s.Nonce != 0 && !e.Leads() {
+			e.Send(to, complaint)
 		}
 	})
 }

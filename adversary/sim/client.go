@@ -34,6 +34,7 @@ type simClient struct {
 	watching  watching
 	following following
 	targets   targets
+	lateness  lateness
 	proofs    []*proof // those that the process still collects
 
 	groups         uint64            // number of times that the client has submitted a group of operations
@@ -80,6 +81,7 @@ func (c *simClient) start() {
 	c.nonce++
 	nonce := c.nonce
 	c.ackedInSession, c.following, c.home = 0, newFollowing(), c.chooseHome()
+	c.lateness = lateness{heard: make([]uint64, c.w.sc.Replicas)}
 	if c.rejected == 0 {
 		c.rejection = nil
 	}
@@ -91,7 +93,7 @@ func (c *simClient) start() {
 			return d + clock.Duration(c.jitter.Draw("jitter", uint64(d/4)+1))
 		},
 		Divided:   c.onDivided,
-		Ended:     func(x *caller.Call) { c.ended = append(c.ended, x) },
+		Ended:     c.onEnded,
 		Postponed: c.onPostponed,
 	}, c.w.now)
 	c.startReading()
@@ -111,6 +113,11 @@ func (c *simClient) start() {
 	c.turn()
 }
 
+func (c *simClient) onEnded(x *caller.Call) {
+	c.noteEnded(x)
+	c.ended = append(c.ended, x)
+}
+
 // turn sends what is due.
 func (c *simClient) turn() {
 	next := c.caller.Turn(c.w.now, c)
@@ -118,6 +125,9 @@ func (c *simClient) turn() {
 		next = c.caller.Turn(c.w.now, c)
 	}
 	c.checkTargets()
+	if what := c.checkLateness(); what != "" {
+		c.w.fail("T13", fmt.Sprintf("client %d %s", c.id, what))
+	}
 	c.recordOutcomes()
 	if c.openingSince != nil {
 		c.checkWait(*c.openingSince, 0)
@@ -133,6 +143,7 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 	r := x.Request()
 	c.chooseForm(r)
 	c.checkAwaited(r)
+	c.noteSent(x)
 	c.targets.fresh = append(c.targets.fresh, r.Number)
 	if err := c.w.validator.SignRequest(c.signer, r); err != nil {
 		panic(err)
@@ -224,6 +235,7 @@ func (w *World) relinkClients(h *host) {
 		h.greetClient(c)
 		if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
 			c.caller.LinkUp(c.index(h.id), w.now)
+			delete(c.following.quiet, h.id) // a new link has no preference
 			c.relinkReads(c.index(h.id))
 			c.targets.relinked[h.id] = true
 			h.announceView(c)
@@ -255,6 +267,7 @@ func (c *simClient) onReply(from message.ReplicaID, view message.View, r *messag
 	c.reply = r
 	c.noteReply(from, r)
 	if r.Replica == from { // otherwise the client discards the whole frame
+		c.noteHeard(from)
 		c.onView(c.index(from), view)
 	}
 	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)

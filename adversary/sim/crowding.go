@@ -23,6 +23,7 @@ const (
 	FloodBundles    FloodKind = "bundles"    // like operations, but in bundles
 	FloodQueries    FloodKind = "queries"    // like bundles, but of ordered queries
 	FloodReads      FloodKind = "reads"      // READs with many queries, which are not ordered
+	FloodComplaints FloodKind = "complaints" // false complaints about the primary (spec T13)
 )
 
 // crowd sends the next request of a flood that has a Kind.
@@ -34,6 +35,10 @@ func (f *flood) crowd() {
 	}
 	if f.Kind == FloodReads {
 		h.onGreedyRead(signer.Public(), f.sent)
+		return
+	}
+	if f.Kind == FloodComplaints {
+		f.complain(signer.Public())
 		return
 	}
 	r := f.crowdingRequest(signer.Public())
@@ -83,8 +88,11 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 func (c *checks) flood(f *Flood) {
 	c.times("a flood", f.From, f.To)
 	c.replicas("a flood", []int{f.Replica})
-	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly, FloodBundles, FloodQueries, FloodReads}, f.Kind),
-		"unknown kind of flood %q; use openings, operations, early, own, costly, bundles, queries or reads", f.Kind)
+	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly, FloodBundles, FloodQueries, FloodReads, FloodComplaints}, f.Kind),
+		"unknown kind of flood %q; use openings, operations, early, own, costly, bundles, queries, reads or complaints", f.Kind)
+	c.must(f.Audience == "" || f.Kind == FloodComplaints && slices.Contains([]string{"all", "backups", "primary"}, f.Audience),
+		"a flood has the audience %q; only complaints have one, which is all, backups or primary", f.Audience)
+	c.must(f.Kind != FloodComplaints || !f.Forwarded, "members forward no complaints; remove forwarded")
 	c.must(f.Kind != FloodReads && f.Kind != FloodQueries || c.s.Reads, "a flood of queries or reads needs replicas that answer them; set reads")
 	c.must(f.Kind != FloodReads || !f.Forwarded, "members forward no reads; remove forwarded")
 	c.must(f.Kind != "" || f.Replica == 0 && f.Bytes == 0 && !f.Forwarded, "replica, bytes and forwarded need a kind of flood")
@@ -124,7 +132,8 @@ func (g *gen) crowd() {
 func (g *gen) forwardFloods() {
 	for i := range g.s.Floods {
 		f := &g.s.Floods[i]
-		if f.Kind != "" && f.Kind != FloodOwn && f.Kind != FloodReads && len(g.s.Byzantine) > 0 && g.s.Byzantine[0].Replica != f.Replica {
+		open := f.Kind != "" && f.Kind != FloodOwn && f.Kind != FloodReads && f.Kind != FloodComplaints && f.Bytes != floodedBytes
+		if open && len(g.s.Byzantine) > 0 && g.s.Byzantine[0].Replica != f.Replica {
 			f.Forwarded = chance(g.src, "forwarded", 50)
 			f.Overdue = f.Forwarded && chance(g.src, "overdue", 50)
 		}

@@ -22,6 +22,7 @@ type Flood struct {
 	Bytes     int       `toml:"bytes,omitempty,omitzero"`     // size of an operation
 	Forwarded bool      `toml:"forwarded,omitempty,omitzero"` // the first Byzantine replica forwards the requests; otherwise they arrive on client connections
 	Overdue   bool      `toml:"overdue,omitempty,omitzero"`   // it reports each of them as overdue
+	Audience  string    `toml:"audience,omitempty,omitzero"`  // of complaints: all, backups or primary; by default only Replica
 }
 
 // flood is a Flood in progress.

@@ -25,6 +25,9 @@ var goals = []goal{
 	{Fault{"spend-budget", "goals", "a Byzantine primary tries to have the clients' operations postponed in every block"}, nil, (*gen).spendBudget},
 	{Fault{"waste-work", "goals", "a Byzantine backup tries to keep a replica busy with forged or useless messages"}, nil, (*gen).wasteWork},
 	{Fault{"pause-others", "goals", "a Byzantine primary and its clients try to have a correct member's link paused"}, nil, (*gen).pauseOthers},
+	{Fault{"false-complaints", "goals", "a Byzantine replica's client complains to all replicas or to some, to shorten the terms"}, (*gen).planShortTerms, (*gen).complainFalsely},
+	{Fault{"member-complaints", "goals", "a Byzantine replica complains about every other primary"}, (*gen).planShortTerms, (*gen).complainAsMember},
+	{Fault{"flood-bytes", "goals", "a Byzantine replica floods another with large requests, or tries to have a correct one paused for forwarding them"}, nil, (*gen).floodBytes},
 }
 
 // pursue returns the function that gives a replica the named behaviour.

@@ -143,7 +143,9 @@ func (w *World) stuck(e *epochModel) bool {
 
 // endedTerm reports whether the replica has just left a view at the end of its term. checkLeave verifies that reason.
 func (h *host) endedTerm(v message.View) bool {
-	return slices.ContainsFunc(h.core.Left(), func(l core.Left) bool { return l.View == v && l.Cause == core.CauseTerm })
+	short := h.w.oracle.received[h.at].short.mayResign(h, v)
+	h.w.Sometimes(shortTermEnded, short)
+	return short || slices.ContainsFunc(h.core.Left(), func(l core.Left) bool { return l.View == v && l.Cause == core.CauseTerm })
 }
 
 // onOverstayed notes that a view's term and grace may have passed at a backup. Unless the run is calm, that can happen

@@ -117,6 +117,13 @@ const (
 	sourceHeld        = "source held for being over its share"
 	termOverstayed    = "primary suspected after its term"
 
+	clientComplained   = "correct client complained"
+	complaintEarly     = "complaint ignored at the start of a term"
+	shortTermEnded     = "primary handed over after a short term"
+	shortTermSuspected = "primary suspected after a short term"
+	relayBudgetUsed    = "budget for forwarded requests used up"
+	linkPausedForBytes = "link paused for the bytes of its requests"
+
 	viewEntered   = "view changed"
 	viewInherited = "view begins with blocks that are not decided"
 	viewDecided   = "view begins below what is decided"
@@ -142,6 +149,7 @@ func Expected() []string {
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
 		readHashed, readSpared, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
+		clientComplained, complaintEarly, shortTermEnded, shortTermSuspected, relayBudgetUsed, linkPausedForBytes,
 	}
 }
 

@@ -145,7 +145,8 @@ func (x *received) checkNeglect(o *oracle, h *host) string {
 	return fmt.Sprintf("has waited %v for a request of its client, with a patience of at most %v, but does not suspect the primary (T11)", n.waited, patience)
 }
 
-// enterNeglect begins another view. Unless the last one has ended with its term, its primary may count as deposed.
+// enterNeglect begins another view. Unless the last one has ended with its term, which may be a short one (T13), its
+// primary may count as deposed.
 func (x *received) enterNeglect(h *host, view message.Rank) {
 	n := &x.requests.neglect
 	sameEpoch := !n.turnAt.IsZero() && view.Epoch == n.view.Epoch
@@ -153,7 +154,7 @@ func (x *received) enterNeglect(h *host, view message.Rank) {
 	switch {
 	case !sameEpoch:
 		n.usual, n.lag.awaited = 0, 0
-	case len(left) == 1 && left[0].Cause == core.CauseTerm:
+	case len(left) == 1 && (left[0].Cause == core.CauseTerm || x.short.spared):
 		n.usual = max(n.usual, n.longest)
 	default:
 		n.usual = max(x.term.least, termTimeouts*h.config().TimeoutCap)

@@ -19,6 +19,7 @@ type received struct {
 	prepares          []vote         // by member
 	commits           []vote
 	changes           []message.View // view of each member's last VIEW-CHANGE
+	directChanges     []message.View // the same without those that others have passed on
 	suspects          []suspicion
 	statuses          []message.Status
 	highestDecided    []message.Seq  // highest block that each member has ever reported as decided, since a STATUS may be a replay
@@ -38,6 +39,7 @@ type received struct {
 	requests          pendingRequests
 	backoff           backoff
 	term              term
+	short             shortTerm
 	newViews          newViewChecks
 	leaving           leaving
 	joining           joining
@@ -61,7 +63,8 @@ type suspicion struct {
 func newReceived(e *epochModel, n int) *received {
 	return &received{
 		epoch: e, prepares: make([]vote, n), commits: make([]vote, n), changes: make([]message.View, n), suspects: make([]suspicion, n),
-		statuses: make([]message.Status, n), highestDecided: make([]message.Seq, n), forwardedSuspects: make([]message.View, n),
+		directChanges: make([]message.View, n),
+		statuses:      make([]message.Status, n), highestDecided: make([]message.Seq, n), forwardedSuspects: make([]message.View, n),
 		repeats: repeats{missing: make([]missingTimes, n)}, requests: pendingRequests{received: map[requestKey]bool{}},
 		leaving: leaving{notFollowed: make([]clock.Duration, n)},
 	}
@@ -73,6 +76,7 @@ func (x *received) reset(h *host, e *epochModel, r *core.Restored) {
 	clear(x.prepares)
 	clear(x.commits)
 	clear(x.changes)
+	clear(x.directChanges)
 	clear(x.suspects)
 	clear(x.statuses)
 	clear(x.highestDecided)
@@ -80,6 +84,7 @@ func (x *received) reset(h *host, e *epochModel, r *core.Restored) {
 	x.repeats.reset(h.now(), r)
 	x.requests.reset(h.app.seq)
 	x.term = newTerm(h, r.State.View)
+	x.short = shortTerm{view: r.State.View}
 	x.primaryVote, x.pulledPrepare, x.nextBlock = vote{}, vote{}, vote{}
 	x.backoff.reset(h.now(), r)
 	x.newViews = newViewChecks{reports: make([]message.Rank, len(x.changes))}
@@ -125,9 +130,10 @@ func (o *oracle) onReceived(h *host, v message.Verified) {
 		return // it holds too many messages already, and drops this one (R6)
 	}
 	o.received[h.at].noteBodies(m)
+	o.received[h.at].noteComplaint(h, v)
 	bound := func(r message.Request) bool { return r.EpochBound() } // other requests outlast their epoch
 	if list, ok := m.(*message.Requests); ok && (current || !slices.ContainsFunc(list.List, bound)) {
-		o.onRequests(h, list, v.FromClient() || v.From() == h.id)
+		o.onRequests(h, list, v)
 	} else if current && !v.FromClient() {
 		o.onMessage(h, v.From(), m)
 	}
@@ -148,6 +154,7 @@ func (o *oracle) onMessage(h *host, from message.ReplicaID, msg message.Message)
 		x.newSuspects = true
 	case *message.ViewChange:
 		x.onViewChange(m)
+		x.directChanges[m.Signer] = max(x.directChanges[m.Signer], m.View)
 	case *message.Leave:
 		for i := range m.Changes {
 			x.onViewChange(&m.Changes[i])

@@ -226,6 +226,7 @@ func (o *oracle) onBoot(h *host, r *core.Restored) {
 		b.mute, b.lastPrepare = true, message.Prepare{}
 	}
 	o.received[h.at].reset(h, e, r)
+	h.volumes = newVolumes(h)
 	o.lostViews.onRestart(o.w.elapsed())
 	asked := message.View(0)
 	if r.Change != nil {

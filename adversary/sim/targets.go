@@ -55,6 +55,7 @@ func (c *simClient) onView(member int, view message.View) {
 	before := t.view
 	if t.view = reachedByWeak(e.powers, -1, func(r int) message.View { return t.views[r] }); e.primary(t.view) != e.primary(before) {
 		t.replaced = 1 + int(e.primary(before))
+		c.notePrimary()
 	}
 }
 

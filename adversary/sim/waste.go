@@ -20,6 +20,9 @@ func (h *host) chargeMember(p *packet, stale bool) {
 		f.Verified, f.Signatures = p.v, p.checks
 	}
 	h.node.Waste().OnFrame(h.now(), p.from, f)
+	if !stale && p.err == nil && !h.faulty {
+		h.checkVolume(p.from, p.msg)
+	}
 }
 
 // pausesMember reports whether the replica does not read a member's link.

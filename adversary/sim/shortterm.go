@@ -1,0 +1,217 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file checks both sides of a short term: when a complaint may end a view, and when it must (T13).
+
+// Constants of T13.
+const (
+	termQueues = 256
+	queueFree  = floor / 16 // a queue up to this does not lengthen a term
+	queueMost  = floor / 3
+)
+
+// shortTerm is what a replica has heard about its target view. All instants are on the replica's clock.
+type shortTerm struct {
+	view message.View
+
+	// The term begins when a quorum has asked for the view, or it is entered. A replica may ignore the VIEW-CHANGEs that
+	// others pass on, so these are the earliest and the latest beginning. Each is zero until then.
+	began, beganBy clock.Instant
+
+	// The replica's own broadcast may be a complaint, or only a reminder (T9). A complaint of others is certain.
+	first, last clock.Instant // of the possible complaints
+	certainAt   clock.Instant // the first certain one
+
+	least, most clock.Duration // bounds of the timeout in this view
+	overAt      clock.Instant  // since when the primary must hand over, or zero
+	spared      bool           // the last view that it left has certainly ended without a deposition
+	queue       queueBound
+}
+
+// queueBound bounds q from above. No average of the blocks' times exceeds the longest one.
+type queueBound struct {
+	former  clock.Duration // as of the last view that was left
+	entered message.View   // after the last output
+	waiting []blockSeen    // the blocks that are not executed
+	longest clock.Duration
+	timed   bool // the view has certainly had a block to time
+}
+
+type blockSeen struct {
+	seq message.Seq
+	at  clock.Instant
+}
+
+// onComplaint records a complaint, unless the replica must ignore it.
+func (x *received) onComplaint(h *host, certain bool) {
+	s, now := &x.short, h.now()
+	if s.began.IsZero() || now.Sub(s.began) < floor {
+		h.w.Sometimes(complaintEarly, certain)
+		return
+	}
+	if x.epoch.votes(h.id) && x.epoch.primary(s.view) != x.epoch.primary(s.view+1) {
+		s.first = cmp.Or(s.first, now)
+		s.last = now
+	}
+	if certain && s.last == now && !s.beganBy.IsZero() && now.Sub(s.beganBy) >= floor {
+		s.certainAt = cmp.Or(s.certainAt, now)
+	}
+}
+
+// noteComplaint records a message that the core is about to get, if it is a complaint.
+func (x *received) noteComplaint(h *host, v message.Verified) {
+	if v.Message().Kind() == message.KindPrefer || !v.FromClient() && x.complains(h, v.From(), v.Message()) {
+		x.onComplaint(h, v.Epoch() == x.epoch.number)
+	}
+}
+
+// noteOwnComplaint records the complaint that an output may have.
+func (x *received) noteOwnComplaint(h *host, out *core.Output) {
+	if slices.ContainsFunc(out.Send, func(s core.Outgoing) bool { return s.All && x.complains(h, h.id, s.Msg) }) {
+		x.onComplaint(h, false)
+	}
+}
+
+// complains reports whether a backup takes a member's message for a complaint.
+func (x *received) complains(h *host, from message.ReplicaID, msg message.Message) bool {
+	m, ok := msg.(*message.Requests)
+	own := ok && m.Overdue && len(m.List) > 0 && m.List[0].Client == h.w.hosts[from].signer.Public()
+	return own && x.epoch.primary(x.short.view) != h.id
+}
+
+// mayBeOver reports whether the short term may have ended, at least so long ago.
+func (s *shortTerm) mayBeOver(h *host, ago clock.Duration) bool {
+	length, then := termTimeouts*s.least, h.now().Add(-ago)
+	return !s.first.IsZero() && length < h.w.sc.term() && then.Sub(s.began) >= length && !then.Before(s.first)
+}
+
+// latestEnd returns when the short term has certainly ended, or zero if it need not end.
+func (s *shortTerm) latestEnd(h *host) clock.Instant {
+	length := max(termTimeouts*s.most, termQueues*(s.queue.former-queueFree))
+	if !s.binds(h) || length >= h.w.sc.term() {
+		return clock.Instant{}
+	}
+	return s.beganBy.Add(max(length, s.certainAt.Sub(s.beganBy)))
+}
+
+// mayResign reports whether the primary of a view may hand over for a complaint.
+func (s *shortTerm) mayResign(h *host, v message.View) bool {
+	return v == s.view && s.mayBeOver(h, 0)
+}
+
+// maySuspect reports whether a backup may suspect a view for a complaint.
+func (s *shortTerm) maySuspect(h *host, v message.View) bool {
+	return v == s.view && s.mayBeOver(h, s.least/2)
+}
+
+// binds reports whether the replica has a complaint that cannot have lapsed.
+func (s *shortTerm) binds(h *host) bool {
+	return !s.certainAt.IsZero() && h.now().Sub(s.first) < h.w.sc.term()+graceTimeouts*floor
+}
+
+// checkShortTerm ends an output, after the checks of the suspicions and resignations in it.
+func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
+	s, now, status := &x.short, h.now(), h.core.Progress()
+	s.most = max(s.most, status.Timeout)
+	if signsSuspect(out, s.view) && s.maySuspect(h, s.view) {
+		o.w.Sometimes(shortTermSuspected, true)
+		x.epoch.fullTerms[s.view] = true
+	}
+	moved := x.target(h) != s.view || x.state.View != s.queue.entered
+	if moved && s.mayBeOver(h, -s.most/8) {
+		x.term.warmTo = x.term.warmUpFrom(now) // T1
+	}
+	if x.target(h) != s.view {
+		x.leaveShortTerm(h, &status)
+	}
+	s.queue.note(now, x.state.View, &status)
+	s.least = min(cmp.Or(s.least, o.w.sc.Cap), floor<<status.Backoff)
+	x.directChanges[h.id] = x.changes[h.id]
+	s.began = cmp.Or(s.began, x.beginsTerm(h, x.changes))
+	s.beganBy = cmp.Or(s.beganBy, x.beginsTerm(h, x.directChanges))
+	leads := s.view == x.state.View && h.leads(s.view)
+	if what := x.checkShortEnd(h, out, leads); what != "" {
+		o.w.fail("T13", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.starts, what))
+	}
+	if !leads && !s.last.IsZero() && now.Sub(s.last) >= max(o.w.sc.term(), termTimeouts*s.most)+graceTimeouts*s.most {
+		*s = shortTerm{view: s.view, began: s.began, beganBy: s.beganBy, least: s.least, most: s.most, queue: s.queue} // all have lapsed
+	}
+}
+
+// beginsTerm returns the present time if the target view is entered or these VIEW-CHANGEs are a quorum for it, or zero.
+func (x *received) beginsTerm(h *host, changes []message.View) clock.Instant {
+	asked := func(r int) bool { return changes[r] >= x.short.view }
+	if h.core.Newcomer() || x.short.view != x.state.View && x.epoch.powerIf(asked) < x.epoch.quorum() {
+		return clock.Instant{}
+	}
+	return h.now()
+}
+
+// checkShortEnd returns a violation if the replica lets a view go on after its short term, or "".
+func (x *received) checkShortEnd(h *host, out *core.Output, leads bool) string {
+	s, now := &x.short, h.now()
+	due := s.latestEnd(h)
+	if due.IsZero() || x.suspects[h.id].next > s.view {
+		return ""
+	}
+	if !leads {
+		due = due.Add(s.most / 2)
+	}
+	switch {
+	case !s.mayBeOver(h, 0) && out.Deadline.After(due):
+		return fmt.Sprintf("sets its timer %v after the end of the short term of view %d", out.Deadline.Sub(due), s.view)
+	case now.Before(due):
+		return ""
+	case !leads:
+		return fmt.Sprintf("does not suspect view %d, %v after a complaint and %v into the term", s.view, now.Sub(s.certainAt), now.Sub(s.began))
+	}
+	s.overAt = cmp.Or(s.overAt, now)
+	if now.Sub(s.overAt) >= s.most {
+		return fmt.Sprintf("still leads view %d, %v after the end of its short term", s.view, now.Sub(due))
+	}
+	return ""
+}
+
+// leaveShortTerm begins the next target view.
+func (x *received) leaveShortTerm(h *host, status *core.Status) {
+	s, q := &x.short, &x.short.queue
+	q.measure(h.now())
+	switch {
+	case q.entered == s.view && q.timed:
+		q.former = max(min(q.longest, queueMost), q.former/2)
+	case x.state.View >= s.view && (x.state.View < x.target(h) || q.entered == s.view):
+		q.former = queueMost // an entered view may have failed without a block
+	}
+	n := &x.requests.neglect
+	calm := q.entered == s.view && n.longest+h.now().Sub(n.turnAt) < floor // neither T1 nor half of the patience has passed
+	end := s.latestEnd(h)
+	spared := s.binds(h) && calm || !end.IsZero() && !h.now().Before(end)
+	*s = shortTerm{view: x.target(h), most: status.Timeout, spared: spared, queue: queueBound{former: q.former}}
+}
+
+// note times the blocks of an entered view.
+func (q *queueBound) note(now clock.Instant, entered message.View, s *core.Status) {
+	q.entered = entered
+	q.measure(now)
+	q.waiting = slices.DeleteFunc(q.waiting, func(b blockSeen) bool { return b.seq <= s.Applied })
+	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq)
+	if s.View == s.Target && top > s.Applied && (len(q.waiting) == 0 || top > q.waiting[len(q.waiting)-1].seq) {
+		q.waiting = append(q.waiting, blockSeen{top, now})
+	}
+	q.timed = q.timed || len(q.waiting) > 0 && q.waiting[0].at.Before(now)
+}
+
+func (q *queueBound) measure(now clock.Instant) {
+	if len(q.waiting) > 0 {
+		q.longest = max(q.longest, now.Sub(q.waiting[0].at))
+	}
+}

@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/core"
+	"github.com/twothirds-bft/twothirds/pbft/message"
+)
+
+// This file checks the two limits on the bytes of a member's requests: the budget in the pool (T10), and the allowance of
+// its link (D6).
+
+// Constants of T10 and D6. The rates are in bytes per second.
+const (
+	relayRate  = 96 << 10
+	relayShare = 8
+	relayBurst = 256 << 10
+
+	linkRate  = (256 << 10) * int64(clock.Second/(floor/2)) * 17 / 16 // the cold limit of T9 in each half floor, and a margin
+	linkBurst = 2000 << 10                                            // that limit at its largest; three blocks come on top
+	linkSaved = 80 << 20
+)
+
+// bucket is a leaky bucket of bytes.
+type bucket struct {
+	bytes   int64
+	decided int64 // volumes.decided when it last leaked
+	at      clock.Instant
+}
+
+// leak subtracts a rate, and the given eighths of the decided bytes, down to a limit.
+func (b *bucket) leak(h *host, rate, eighths, least int64) {
+	forTime := h.now().Sub(b.at).Microseconds() * rate / 1e6
+	b.bytes = max(b.bytes-forTime-1-(h.volumes.decided-b.decided)*eighths/8, least)
+	b.decided = h.volumes.decided
+	b.at = h.now()
+}
+
+// volumes counts the requests that a process has got from each member.
+type volumes struct {
+	decided int64 // the bytes of the blocks that it has released for execution
+	members []memberVolume
+}
+
+type memberVolume struct {
+	offered, admitted bucket       // upper and lower bound of the used budget
+	spareAt           core.Marks   // when a request may last have taken spare capacity
+	link              bucket       // lower bound of the bytes beyond the allowance
+	announced         message.Rank // its highest NEW-VIEW
+}
+
+func newVolumes(h *host) volumes {
+	empty := bucket{at: h.now()}
+	return volumes{members: slices.Repeat([]memberVolume{{offered: empty, admitted: empty, link: empty}}, h.w.sc.Replicas)}
+}
+
+// withinBudget records a request that a member forwards, and reports whether the pool certainly has the budget for it.
+func (h *host) withinBudget(from message.ReplicaID, r *message.Request) bool {
+	b := &h.volumes.members[from].offered
+	b.leak(h, relayRate/2, 0, 0) // the pool rounds down
+	within := b.bytes < relayBurst
+	b.bytes = min(b.bytes+int64(r.Size()), relayBurst+int64(h.w.validator.Limits().PayloadBytes))
+	return within
+}
+
+// checkRelayed is called after the core has got a message, with the size of its pool before. Beyond the budget, a member
+// gets one request into the pool, and the next one only when that has left.
+func (h *host) checkRelayed(v message.Verified, pooled int) {
+	m, ok := v.Message().(*message.Requests)
+	if !ok || h.faulty || v.FromClient() || v.From() == h.id || m.Overdue || len(m.List) != 1 || h.core.Pooled() != pooled+1 {
+		return
+	}
+	x, marks := &h.volumes.members[v.From()], h.core.Marks()
+	if m.List[0].Client == h.w.hosts[v.From()].signer.Public() {
+		return
+	}
+	marks = core.Marks{Epoch: marks.Epoch, Decided: marks.Decided}
+	if marks.Epoch != x.spareAt.Epoch {
+		x.admitted.bytes = 0
+	}
+	if pooled == 0 || marks != x.spareAt || h.w.sc.Pool > 0 {
+		x.spareAt = marks
+		return
+	}
+	x.admitted.leak(h, relayRate, 8/relayShare, 0)
+	unreleased := max(int64(marks.Decided)-int64(h.w.oracle.received[h.at].requests.released), 0)
+	if x.admitted.bytes >= relayBurst+unreleased*int64(h.w.validator.Limits().PayloadBytes)/relayShare {
+		h.w.fail("T10", fmt.Sprintf("replica %d admits a request that replica %d forwards, which has used %d bytes of its budget", h.at, v.From(), x.admitted.bytes))
+	}
+	x.admitted.bytes += int64(m.List[0].Size())
+	h.w.Sometimes(relayBudgetUsed, x.admitted.bytes >= relayBurst)
+}
+
+// checkVolume is called after a link was charged for a valid message. A backup that exceeds the allowance must be paused,
+// unless this replica is unsettled.
+func (h *host) checkVolume(from message.ReplicaID, msg message.Message) {
+	x := &h.volumes.members[from]
+	if m, ok := msg.(*message.NewView); ok && m.Signer == from {
+		x.announced = message.Rank{Epoch: m.Epoch, View: m.View}
+	}
+	m, ok := msg.(*message.Requests)
+	if !ok || m.Overdue && len(m.List) == 1 { // a report may be free
+		return
+	}
+	unsettled, lagging := h.core.Strain()
+	if lagging {
+		return
+	}
+	x.link.leak(h, linkRate, 16, -linkSaved)
+	for i := range m.List {
+		x.link.bytes += int64(m.List[i].Size())
+	}
+	burst, marks := linkBurst+3*int64(h.w.validator.Limits().PayloadBytes), h.core.Marks()
+	x.link.bytes = min(x.link.bytes, burst+linkRate)
+	leads := h.core.Members().Primary(marks.View) == from || x.announced.Epoch == marks.Epoch && x.announced.View > marks.View
+	if x.link.bytes <= burst || unsettled || leads || h.core.Members().Index(from) < 0 {
+		return
+	}
+	h.w.Sometimes(linkPausedForBytes, true)
+	if h.node.Waste().MemberPause(h.now(), from) == 0 {
+		h.w.fail("D6", fmt.Sprintf("replica %d keeps reading the link of replica %d, whose requests exceed its allowance by %d bytes", h.at, from, x.link.bytes-burst))
+	}
+}
+
+// floodedBytes is the size of the operations of floodBytes.
+const floodedBytes = 48 << 10
+
+// floodBytes has invented clients send large requests. A Byzantine backup forwards them far beyond both limits. Or they
+// go to a correct backup, which must not get paused for forwarding them.
+func (g *gen) floodBytes(r int) {
+	pursue("resign")(g, r) // a primary is not paused
+	f := Flood{Kind: FloodOperations, Replica: (r + 1 + int(g.draw("target", uint64(g.s.Replicas-1)))) % g.s.Replicas, Keys: 4, Bytes: floodedBytes, Every: clock.Millisecond}
+	f.Forwarded = chance(g.src, "forwarded", 75)
+	f.From = g.time() / 16
+	f.To = f.From + 250*f.Every
+	g.s.OpBytes = max(g.s.OpBytes, floodedBytes)
+	g.s.Floods = append(g.s.Floods, f)
+}
