@@ -269,6 +269,7 @@ func (c *simClient) onReply(from message.ReplicaID, view message.View, r *messag
 	if r.Replica == from { // otherwise the client discards the whole frame
 		c.noteHeard(from)
 		c.onView(c.index(from), view)
+		c.lateness.noteLatency(r)
 	}
 	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()

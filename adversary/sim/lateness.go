@@ -13,8 +13,9 @@ import (
 
 // Constants of T13 for a client.
 const (
-	clientFloor   = 2 * caller.RetryMin
-	latenessSlack = clock.Millisecond // for rounding, and for the handshakes of links that are up at once
+	clientFloor    = 2 * caller.RetryMin
+	latenessSlack  = clock.Millisecond // for rounding, and for the handshakes of links that are up at once
+	unknownLatency = 3600 * clock.Second
 )
 
 // lateness bounds the lateness of a client process from above and from below. All times are those of World.elapsed.
@@ -27,6 +28,7 @@ type lateness struct {
 
 	began           clock.Duration // of this primary's view
 	former, latency span           // under the previous primary, and under this one; zero if nothing is known
+	answered        bool           // a reply has ended a call under this primary
 	rests           bool           // the client has complained about the previous primary
 	pause, quietTo  clock.Duration // after its last complaint about this one
 
@@ -97,11 +99,7 @@ func (c *simClient) noteEnded(x *caller.Call) {
 	if i < 0 {
 		return
 	}
-	age := l.counted - max(l.sent[i].at, l.began)
-	if l.latency.most == 0 {
-		l.latency.least = age
-	}
-	l.latency = span{min(l.latency.least, age), max(l.latency.most, age)}
+	l.answered = l.answered || c.reply != nil && c.reply.Request == x.Digest()
 	l.sent = slices.Delete(l.sent, i, i+1)
 	if i == 0 {
 		l.least = 0
@@ -114,6 +112,19 @@ func (c *simClient) noteHeard(from message.ReplicaID) {
 	c.lateness.heard[from] = uint64(c.w.elapsed())
 }
 
+// noteLatency records a reply, which may be the one by which the client measures a call.
+func (l *lateness) noteLatency(r *message.Reply) {
+	i := slices.IndexFunc(l.sent, func(s sentCall) bool { return s.call.Digest() == r.Request })
+	if i < 0 {
+		return
+	}
+	age := l.counted - max(l.sent[i].at, l.began)
+	if l.latency.most == 0 {
+		l.latency.least = age
+	}
+	l.latency = span{min(l.latency.least, age), max(l.latency.most, age, 1)}
+}
+
 // notePrimary records that f+1 members have reported a view of another primary.
 func (c *simClient) notePrimary() {
 	if len(c.w.sc.Changes) > 0 {
@@ -121,8 +132,11 @@ func (c *simClient) notePrimary() {
 	}
 	c.countLateness()
 	l := &c.lateness
-	if l.latency.most > 0 {
+	switch {
+	case l.answered && l.latency.least > 0:
 		l.former = l.latency
+	case l.latency.most > 0: // the client may have measured nothing
+		l.former = span{0, unknownLatency}
 	}
 	if len(l.sent) > 0 {
 		age := l.counted - l.sent[0].at

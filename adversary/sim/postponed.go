@@ -53,6 +53,7 @@ func (o *oracle) onEffect(request message.Digest, index int, at place) {
 // onPostponed checks that the operations that a client is about to submit again are those that a block has postponed
 // (I10).
 func (c *simClient) onPostponed(request *caller.Call) {
+	c.noteEnded(request)
 	w, x := c.w, c.callOf(request)
 	_, ordered := w.oracle.executedAt[request.Digest()]
 	if x == nil || !ordered || w.oracle.carried[request.Digest()].from+request.Executed() != len(x.effects) {

@@ -133,7 +133,7 @@ func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
 	if x.target(h) != s.view {
 		x.leaveShortTerm(h, &status)
 	}
-	s.queue.note(now, x.state.View, &status)
+	s.queue.note(now, x.highestBody, &status)
 	s.least = min(cmp.Or(s.least, o.w.sc.Cap), floor<<status.Backoff)
 	x.directChanges[h.id] = x.changes[h.id]
 	s.began = cmp.Or(s.began, x.beginsTerm(h, x.changes))
@@ -198,16 +198,16 @@ func (x *received) leaveShortTerm(h *host, status *core.Status) {
 	*s = shortTerm{view: x.target(h), most: status.Timeout, spared: spared, queue: queueBound{former: q.former}}
 }
 
-// note times the blocks of an entered view.
-func (q *queueBound) note(now clock.Instant, entered message.View, s *core.Status) {
-	q.entered = entered
+// note times the blocks of an entered view. The replica may also time one that it has logged and not accepted.
+func (q *queueBound) note(now clock.Instant, logged message.Seq, s *core.Status) {
+	q.entered = s.View
 	q.measure(now)
 	q.waiting = slices.DeleteFunc(q.waiting, func(b blockSeen) bool { return b.seq <= s.Applied })
-	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq)
+	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq, logged)
 	if s.View == s.Target && top > s.Applied && (len(q.waiting) == 0 || top > q.waiting[len(q.waiting)-1].seq) {
 		q.waiting = append(q.waiting, blockSeen{top, now})
 	}
-	q.timed = q.timed || len(q.waiting) > 0 && q.waiting[0].at.Before(now)
+	q.timed = q.timed || s.View == s.Target && s.Tip.Seq > max(s.Applied, s.Base.Seq)
 }
 
 func (q *queueBound) measure(now clock.Instant) {
