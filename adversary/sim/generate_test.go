@@ -148,6 +148,7 @@ func TestOnlyAndWithout(t *testing.T) {
 		"overstay":      {"liar"}, "stretch-term": {"liar"}, "cut-terms": {"liar"}, "regain-turn": {"liar"},
 		"keep-seat": {"liar", "members"}, "censor-one": {"liar"}, "hold-level": {"liar", "rise"}, "lock-out": {"liar", "evict"},
 		"starve-latecomer": {"liar", "keep", "members", "crash"}, "forge-past": {"liar", "keep", "members"},
+		"false-complaints": {"liar", "request-flood"}, "member-complaints": {"liar"}, "flood-bytes": {"liar", "request-flood"},
 		"waste-work": {"liar"}, "pause-others": {"liar", "request-flood"},
 		"mislead-voter": {"misled", "members", "reads"}, "leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
 		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},

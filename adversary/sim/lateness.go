@@ -43,12 +43,19 @@ type sentCall struct {
 
 type span struct{ least, most clock.Duration }
 
+// knowsPrimary reports whether the model follows the client's primaries, which it does only in the first epoch.
+func (c *simClient) knowsPrimary() bool { return len(c.w.sc.Changes) == 0 }
+
+// knowsOldest reports whether it also knows which call the client times. That is none of an evicted session, and none
+// while the oldest number is kept for a proof.
+func (c *simClient) knowsOldest() bool { return c.knowsPrimary() && !c.w.evicts() && !c.w.sc.Proofs }
+
 // allowance returns the bounds of the time for which a request may wait before it is late.
 func (c *simClient) allowance() span {
 	l := &c.lateness
 	switch {
-	case len(c.w.sc.Changes) > 0: // the model knows only the primaries of the first epoch
-		return span{least: clientFloor / 8}
+	case !c.knowsOldest():
+		return span{clientFloor / 8, unknownLatency}
 	case l.former.most == 0:
 		return span{clientFloor, clientFloor + clock.Duration(max(l.bytes-1024, 0))*clock.Second/256}
 	}
@@ -74,7 +81,7 @@ func (c *simClient) countLateness() {
 	}
 	heard := clock.Duration(reachedByWeak(c.model().powers, -1, func(r int) uint64 { return l.heard[r] }))
 	countsTo := min(now, heard+clientFloor/2)
-	if len(c.w.sc.Changes) > 0 { // the members that were heard may be those of an earlier epoch
+	if !c.knowsPrimary() { // the members that were heard may be those of an earlier epoch
 		countsTo = now
 	}
 	l.most = min(l.most+max(countsTo-lateAt, 0), clientFloor)
@@ -127,7 +134,7 @@ func (l *lateness) noteLatency(r *message.Reply) {
 
 // notePrimary records that f+1 members have reported a view of another primary.
 func (c *simClient) notePrimary() {
-	if len(c.w.sc.Changes) > 0 {
+	if !c.knowsPrimary() {
 		return
 	}
 	c.countLateness()
@@ -148,11 +155,11 @@ func (c *simClient) notePrimary() {
 // checkLateness ends a turn. It returns a violation in the client's complaint or in the lack of one, or "".
 func (c *simClient) checkLateness() string {
 	c.countLateness()
-	l, exact := &c.lateness, len(c.w.sc.Changes) == 0
+	l, exact := &c.lateness, c.knowsPrimary()
 	told := l.told
 	l.told = 0
 	switch {
-	case told == 0 && exact && !l.rests && l.least > clientFloor+latenessSlack:
+	case told == 0 && !l.rests && l.least > clientFloor+latenessSlack:
 		return fmt.Sprintf("does not complain, although it has been late for %v and has heard f+1 members meanwhile", l.least)
 	case told == 0:
 		return ""

@@ -77,13 +77,16 @@ func (p *newViewChecks) checkNewViewSigned(out *core.Output) string {
 	return ""
 }
 
-// noteBodies records the payloads in a message.
+// noteBodies records the payloads and headers in a message.
 func (x *received) noteBodies(m message.Message) {
 	switch m := m.(type) {
 	case *message.Body:
 		x.highestBody = max(x.highestBody, m.Header.Seq)
+	case *message.PrePrepare:
+		x.highestHeader = max(x.highestHeader, m.Header.Seq)
 	case *message.Blocks:
 		for i := range m.Blocks {
+			x.highestHeader = max(x.highestHeader, m.Blocks[i].Header.Seq)
 			if b := &m.Blocks[i]; b.Payload != nil {
 				x.highestBody = max(x.highestBody, b.Header.Seq)
 			}

@@ -44,7 +44,9 @@ type received struct {
 	leaving           leaving
 	joining           joining
 	handover          handover
+	nextLevel         uint32      // the feature level that nextBlock needs
 	highestBody       message.Seq // highest block whose payload the replica has ever had, even before a restart
+	highestHeader     message.Seq // the same for the headers that came without a payload
 }
 
 // vote is a PREPARE or COMMIT.
@@ -205,6 +207,10 @@ func (x *received) onBody(o *oracle, h *host, m *message.Body) {
 	fits := b.View == s.View && b.Seq <= s.Low.Seq+2*message.Seq(o.w.sc.Interval) && m.Payload != nil
 	if fits && s.Tip.Seq < h.core.Marks().Decided {
 		x.nextBlock = vote{b.View, b.Seq - 1, message.Point{Seq: b.Seq, Chain: m.Parent.Extend(b.Digest())}}
+		x.nextLevel = 0
+		for i := range m.Payload.Requests {
+			x.nextLevel = max(x.nextLevel, m.Payload.Requests[i].MinLevel())
+		}
 	}
 }
 

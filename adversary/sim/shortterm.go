@@ -133,7 +133,7 @@ func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
 	if x.target(h) != s.view {
 		x.leaveShortTerm(h, &status)
 	}
-	s.queue.note(now, x.highestBody, &status)
+	s.queue.note(now, max(x.highestBody, x.highestHeader), &status)
 	s.least = min(cmp.Or(s.least, o.w.sc.Cap), floor<<status.Backoff)
 	x.directChanges[h.id] = x.changes[h.id]
 	s.began = cmp.Or(s.began, x.beginsTerm(h, x.changes))
@@ -198,12 +198,12 @@ func (x *received) leaveShortTerm(h *host, status *core.Status) {
 	*s = shortTerm{view: x.target(h), most: status.Timeout, spared: spared, queue: queueBound{former: q.former}}
 }
 
-// note times the blocks of an entered view. The replica may also time one that it has logged and not accepted.
-func (q *queueBound) note(now clock.Instant, logged message.Seq, s *core.Status) {
+// note times the blocks of an entered view. The replica may also time one that it has seen and not accepted.
+func (q *queueBound) note(now clock.Instant, seen message.Seq, s *core.Status) {
 	q.entered = s.View
 	q.measure(now)
 	q.waiting = slices.DeleteFunc(q.waiting, func(b blockSeen) bool { return b.seq <= s.Applied })
-	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq, logged)
+	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq, seen)
 	if s.View == s.Target && top > s.Applied && (len(q.waiting) == 0 || top > q.waiting[len(q.waiting)-1].seq) {
 		q.waiting = append(q.waiting, blockSeen{top, now})
 	}

@@ -90,7 +90,7 @@ func (h *host) checkRelayed(v message.Verified, pooled int) {
 		h.w.fail("T10", fmt.Sprintf("replica %d admits a request that replica %d forwards, which has used %d bytes of its budget", h.at, v.From(), x.admitted.bytes))
 	}
 	x.admitted.bytes += int64(m.List[0].Size())
-	h.w.Sometimes(relayBudgetUsed, x.admitted.bytes >= relayBurst)
+	h.w.Sometimes(relayBudgetUsed, x.admitted.bytes >= relayBurst*3/4) // the count leaves out what may be spare capacity
 }
 
 // checkVolume is called after a link was charged for a valid message. A backup that exceeds the allowance must be paused,

@@ -181,7 +181,7 @@ var behaviours = []string{
 	"silent", "delay", "vote-twice", "withhold", "equivocate", "partial", "fake-body", "low-report", "resign",
 	"stale-answers", "old-proof", "false-proof", "made-up", "drip", "mirage", "status-liar", "height-lie",
 	"false-checkpoint", "two-checkpoints", "early-checkpoint", "false-replies", "repeats", "replay-requests", "mutate",
-	"pause-others", "fill-window",
+	"pause-others", "fill-window", "complain",
 }
 
 func (g *generator) drawFaultyMembers() {
