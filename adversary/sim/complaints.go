@@ -20,6 +20,7 @@ func (h *host) onPrefer(client message.PublicKey, m *message.Prefer) {
 
 // Ping asks all members for a sign of life. Package caller calls it. A Byzantine replica gives none.
 func (c *simClient) Ping() {
+	c.lateness.pinged = true
 	for _, h := range c.w.hosts {
 		if h.core != nil && h.liar == nil && c.index(h.id) >= 0 {
 			c.w.links.send(c.linkEnd, h.at, &message.FetchHealth{}, action{run: func() { h.answerPing(c) }})

@@ -29,6 +29,8 @@ type lateness struct {
 	began           clock.Duration // of this primary's view
 	former, latency span           // under the previous primary, and under this one; zero if nothing is known
 	answered        bool           // a reply has ended a call under this primary
+	pinged          bool           // the client has asked for a sign of life under this primary
+	unheard         clock.Duration // for how long it has certainly been late without that, and without hearing f+1 members
 	rests           bool           // the client has complained about the previous primary
 	pause, quietTo  clock.Duration // after its last complaint about this one
 
@@ -85,8 +87,12 @@ func (c *simClient) countLateness() {
 		countsTo = now
 	}
 	l.most = min(l.most+max(countsTo-lateAt, 0), clientFloor)
-	if heard > max(since+allowance.most+latenessSlack, l.oldestAt, l.quietTo) {
+	lateBy := max(since+allowance.most+latenessSlack, l.oldestAt, l.quietTo)
+	switch {
+	case heard > lateBy:
 		l.least += max(countsTo-from, 0)
+	case !l.pinged:
+		l.unheard = now - lateBy
 	}
 }
 
@@ -161,6 +167,8 @@ func (c *simClient) checkLateness() string {
 	switch {
 	case told == 0 && !l.rests && l.least > clientFloor+latenessSlack:
 		return fmt.Sprintf("does not complain, although it has been late for %v and has heard f+1 members meanwhile", l.least)
+	case told == 0 && !l.rests && !l.pinged && l.unheard > clientFloor:
+		return fmt.Sprintf("does not ping the members, although it has been late for %v", l.unheard)
 	case told == 0:
 		return ""
 	case told != c.epochs.Members().Len():

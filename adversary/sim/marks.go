@@ -121,7 +121,7 @@ const (
 	complaintEarly     = "complaint ignored at the start of a term"
 	shortTermEnded     = "primary handed over after a short term"
 	shortTermSuspected = "primary suspected after a short term"
-	relayBudgetUsed    = "budget for forwarded requests used up"
+	relayBudgetUsed    = "requests forwarded beyond a member's budget"
 	linkPausedForBytes = "link paused for the bytes of its requests"
 
 	viewEntered   = "view changed"

@@ -54,16 +54,16 @@ func keyOf(r *message.Request) requestKey {
 
 // onRequests records requests that reach a correct replica. If each client opens only one session and the pool has its
 // default capacity, the replica is certain to admit a request from a correct client whose session it knows,
-// unless a member forwards it beyond its budget (T10).
-func (o *oracle) onRequests(h *host, m *message.Requests, v message.Verified) {
+// unless a member forwards it beyond its budget (T10). from is that member, or else the replica itself.
+func (o *oracle) onRequests(h *host, m *message.Requests, from message.ReplicaID) {
 	x, sc := o.received[h.at], &o.w.sc
-	direct := v.FromClient() || v.From() == h.id
+	direct := from == h.id
 	x.noteTimed(h, m, direct)
 	lasting := sc.Reopen == 0 && !sc.Unsigned && sc.Sessions == 0 && sc.Pool == 0 && len(h.executed) == 0
 	for i := range m.List {
 		r := &m.List[i]
 		k := keyOf(r)
-		budgeted := direct || h.withinBudget(v.From(), r)
+		budgeted := direct || h.withinBudget(from, r)
 		if x.requests.received[k] || x.requests.served(o, k) {
 			continue
 		}
@@ -85,7 +85,7 @@ func (o *oracle) onReleased(h *host, list []core.Decided) {
 	for i := range list {
 		seq := list[i].Point.Seq
 		o.received[h.at].requests.released = seq
-		h.volumes.decided += int64(list[i].Block.Header.PayloadSize)
+		h.countReleased(&list[i].Block.Header)
 		if o.releasedBlocks[list[i].Point] {
 			continue
 		}

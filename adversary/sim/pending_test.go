@@ -29,7 +29,7 @@ func TestProgressIsWatched(t *testing.T) {
 	}
 	ask := func(number uint64) requestKey {
 		r := message.Request{Client: w.clients[0].key, Session: message.SessionID{Seq: 1}, Number: number}
-		o.onRequests(h, &message.Requests{List: []message.Request{r}}, true)
+		o.onRequests(h, &message.Requests{List: []message.Request{r}}, h.id)
 		return keyOf(&r)
 	}
 	x.repeats.longestTimeout, h.app.seq = 200*clock.Millisecond, 1
@@ -72,9 +72,9 @@ func TestStepsUnderOneKeyAreSeparateRequests(t *testing.T) {
 		return &message.Requests{List: []message.Request{{Type: message.RequestStep, Client: w.clients[0].key, Op: []byte(op)}}}
 	}
 
-	o.onRequests(h, step("first"), true)
-	o.onRequests(h, step("first"), true)
-	o.onRequests(h, step("second"), true)
+	o.onRequests(h, step("first"), h.id)
+	o.onRequests(h, step("first"), h.id)
+	o.onRequests(h, step("second"), h.id)
 
 	require.Len(t, o.received[1].requests.list, 2)
 }

@@ -135,7 +135,11 @@ func (o *oracle) onReceived(h *host, v message.Verified) {
 	o.received[h.at].noteComplaint(h, v)
 	bound := func(r message.Request) bool { return r.EpochBound() } // other requests outlast their epoch
 	if list, ok := m.(*message.Requests); ok && (current || !slices.ContainsFunc(list.List, bound)) {
-		o.onRequests(h, list, v)
+		from := h.id
+		if !v.FromClient() {
+			from = v.From()
+		}
+		o.onRequests(h, list, from)
 	} else if current && !v.FromClient() {
 		o.onMessage(h, v.From(), m)
 	}

@@ -25,23 +25,24 @@ const (
 
 // bucket is a leaky bucket of bytes.
 type bucket struct {
-	bytes   int64
-	decided int64 // volumes.decided when it last leaked
-	at      clock.Instant
+	bytes  int64
+	earned int64 // at the last leak
+	at     clock.Instant
 }
 
-// leak subtracts a rate, and the given eighths of the decided bytes, down to a limit.
-func (b *bucket) leak(h *host, rate, eighths, least int64) {
-	forTime := h.now().Sub(b.at).Microseconds() * rate / 1e6
-	b.bytes = max(b.bytes-forTime-1-(h.volumes.decided-b.decided)*eighths/8, least)
-	b.decided = h.volumes.decided
-	b.at = h.now()
+// leak subtracts a rate, and what has been earned since the last call, down to a limit.
+func (b *bucket) leak(now clock.Instant, rate, earned, least int64) {
+	forTime := now.Sub(b.at).Microseconds()*rate/1e6 + 1
+	b.bytes = max(b.bytes-forTime-(earned-b.earned), least)
+	b.earned = earned
+	b.at = now
 }
 
 // volumes counts the requests that a process has got from each member.
 type volumes struct {
-	decided int64 // the bytes of the blocks that it has released for execution
-	members []memberVolume
+	decided  int64 // the bytes of the blocks that it has released for execution
+	proposed int64 // of those that it has proposed
+	members  []memberVolume
 }
 
 type memberVolume struct {
@@ -56,12 +57,20 @@ func newVolumes(h *host) volumes {
 	return volumes{members: slices.Repeat([]memberVolume{{offered: empty, admitted: empty, link: empty}}, h.w.sc.Replicas)}
 }
 
+func (h *host) countReleased(b *message.Header) {
+	h.volumes.decided += int64(b.PayloadSize)
+	if h.leads(b.View) {
+		h.volumes.proposed += int64(b.PayloadSize)
+	}
+}
+
 // withinBudget records a request that a member forwards, and reports whether the pool certainly has the budget for it.
 func (h *host) withinBudget(from message.ReplicaID, r *message.Request) bool {
 	b := &h.volumes.members[from].offered
-	b.leak(h, relayRate/2, 0, 0) // the pool rounds down
+	b.leak(h.now(), relayRate/2, 0, 0) // the pool rounds down
 	within := b.bytes < relayBurst
 	b.bytes = min(b.bytes+int64(r.Size()), relayBurst+int64(h.w.validator.Limits().PayloadBytes))
+	h.w.Sometimes(relayBudgetUsed, !within)
 	return within
 }
 
@@ -84,13 +93,12 @@ func (h *host) checkRelayed(v message.Verified, pooled int) {
 		x.spareAt = marks
 		return
 	}
-	x.admitted.leak(h, relayRate, 8/relayShare, 0)
+	x.admitted.leak(h.now(), relayRate, h.volumes.decided/relayShare, 0)
 	unreleased := max(int64(marks.Decided)-int64(h.w.oracle.received[h.at].requests.released), 0)
 	if x.admitted.bytes >= relayBurst+unreleased*int64(h.w.validator.Limits().PayloadBytes)/relayShare {
 		h.w.fail("T10", fmt.Sprintf("replica %d admits a request that replica %d forwards, which has used %d bytes of its budget", h.at, v.From(), x.admitted.bytes))
 	}
 	x.admitted.bytes += int64(m.List[0].Size())
-	h.w.Sometimes(relayBudgetUsed, x.admitted.bytes >= relayBurst*3/4) // the count leaves out what may be spare capacity
 }
 
 // checkVolume is called after a link was charged for a valid message. A backup that exceeds the allowance must be paused,
@@ -108,7 +116,7 @@ func (h *host) checkVolume(from message.ReplicaID, msg message.Message) {
 	if lagging {
 		return
 	}
-	x.link.leak(h, linkRate, 16, -linkSaved)
+	x.link.leak(h.now(), linkRate, 2*h.volumes.proposed, -linkSaved)
 	for i := range m.List {
 		x.link.bytes += int64(m.List[i].Size())
 	}

@@ -30,10 +30,10 @@ type Fault struct {
 // Round is a set of faults that may overlap. When all have ended, every member is correct and service must resume.
 type Round []Fault
 
-// A replica that only withholds or delays messages, or lies to clients, is correct again after a restart. Any other may
-// have signed votes that its log lacks, so it must be replaced (spec R4).
+// A replica that only withholds or delays messages, complains, or lies to clients, is correct again after a restart. Any
+// other may have signed votes that its log lacks, so it must be replaced (spec R4).
 var (
-	healable = []string{"silent", "delay", "withhold", "partial", "late-commit", "new-view-half", "false-replies"}
+	healable = []string{"silent", "delay", "withhold", "partial", "late-commit", "new-view-half", "false-replies", "complain"}
 	forging  = []string{"equivocate", "vote-twice", "hide-vote", "bad-payload", "repeats", "usurp", "false-checkpoint", "mutate"}
 )
 
