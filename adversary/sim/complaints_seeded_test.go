@@ -30,17 +30,11 @@ func TestSeededShortTerms(t *testing.T) {
 	censored.Byzantine = []sim.Liar{{Replica: 1, Behaviour: "censor"}}
 	censored.Rules = []sim.Rule{{Do: sim.Drop, Kinds: []string{"PREFER"}, Always: true}} // only the false complaint arrives
 	requireFound(t, censored, "M649", "I20")
+
+	requireFound(t, complainedByMember(), "M650", "I20", "T8")
 }
 
 func TestSeededComplaints(t *testing.T) {
-	twice := unserved()
-	twice.Heal = 12 * clock.Second
-	twice.Decisions = 200
-	twice.Rules = []sim.Rule{
-		{Do: sim.Drop, Kinds: []string{"REPLY"}, End: 1200 * ms},
-		{Do: sim.Drop, Kinds: []string{"REPLY"}, Begin: 3 * clock.Second},
-	}
-	requireFound(t, twice, "M650", "T13")
 	requireFound(t, unserved(), "M651", "T13")
 	requireFound(t, unserved(), "M653", "T13")
 

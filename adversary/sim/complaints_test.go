@@ -30,6 +30,12 @@ func complained(audience string, from, to clock.Duration) sim.Scenario {
 	return sc
 }
 
+func complainedByMember() sim.Scenario {
+	sc := lightLoad()
+	sc.Byzantine = []sim.Liar{{Replica: 3, Behaviour: "complain"}}
+	return sc
+}
+
 // unserved keeps a client's replies from it, while its pings are answered.
 func unserved() sim.Scenario {
 	sc := lightLoad()
@@ -53,9 +59,6 @@ func floodedByBytes() sim.Scenario {
 
 func TestComplaintsShortenTerms(t *testing.T) {
 	longtest.Slow(t)
-	member := lightLoad()
-	member.Byzantine = []sim.Liar{{Replica: 3, Behaviour: "complain"}}
-
 	for _, tc := range []struct {
 		name          string
 		sc            sim.Scenario
@@ -65,7 +68,7 @@ func TestComplaintsShortenTerms(t *testing.T) {
 		{"to the backups", complained("backups", 300*ms, 350*ms), suspectedEarly, handedOverEarly},
 		{"to one backup", complained("", 300*ms, 350*ms), suspectedEarly, "view changed"},
 		{"in the first floor", complained("all", 100*ms, 150*ms), "complaint ignored at the start of a term", "view changed"},
-		{"by a member", member, suspectedEarly, handedOverEarly},
+		{"by a member", complainedByMember(), suspectedEarly, handedOverEarly},
 		{"by a correct client", unserved(), "correct client complained", suspectedEarly},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -22,6 +22,7 @@ const (
 type lateness struct {
 	sent    []sentCall // the outstanding calls, oldest first
 	bytes   int        // of the largest request
+	calls   int        // the most that were outstanding or queued
 	heard   []uint64   // by replica, the time of its last reply or answer to a ping
 	told    int        // the members that have got a complaint in this turn
 	counted clock.Duration
@@ -31,8 +32,7 @@ type lateness struct {
 	answered        bool           // a reply has ended a call under this primary
 	pinged          bool           // the client has asked for a sign of life under this primary
 	unheard         clock.Duration // for how long it has certainly been late without that, and without hearing f+1 members
-	rests           bool           // the client has complained about the previous primary
-	pause, quietTo  clock.Duration // after its last complaint about this one
+	pause, quietTo  clock.Duration // after its last complaint about this primary
 
 	most, least clock.Duration // least counts only the wait of the oldest call, since oldestAt
 	oldestAt    clock.Duration
@@ -59,7 +59,8 @@ func (c *simClient) allowance() span {
 	case !c.knowsOldest():
 		return span{clientFloor / 8, unknownLatency}
 	case l.former.most == 0:
-		return span{clientFloor, clientFloor + clock.Duration(max(l.bytes-1024, 0))*clock.Second/256}
+		backlog := clientFloor * clock.Duration(l.calls*max(c.w.sc.Bundle, 1)) / 1024
+		return span{clientFloor, max(clientFloor, backlog) + clock.Duration(max(l.bytes-1024, 0))*clock.Second/256}
 	}
 	return span{2*l.former.least + clientFloor/8, 2*l.former.most + clientFloor/8}
 }
@@ -67,6 +68,7 @@ func (c *simClient) allowance() span {
 // countLateness must be called before each change of c.lateness.
 func (c *simClient) countLateness() {
 	l, now := &c.lateness, c.w.elapsed()
+	l.calls = max(l.calls, len(c.open)+len(c.reading.open))
 	from := l.counted
 	l.counted = now
 	if now == from {
@@ -155,19 +157,19 @@ func (c *simClient) notePrimary() {
 		age := l.counted - l.sent[0].at
 		l.former = span{max(l.former.least, age), max(l.former.most, age)}
 	}
-	*l = lateness{sent: l.sent, bytes: l.bytes, heard: l.heard, counted: l.counted, began: l.counted, former: l.former, rests: l.pause > 0}
+	*l = lateness{sent: l.sent, bytes: l.bytes, calls: l.calls, heard: l.heard, counted: l.counted, began: l.counted, former: l.former}
 }
 
 // checkLateness ends a turn. It returns a violation in the client's complaint or in the lack of one, or "".
 func (c *simClient) checkLateness() string {
 	c.countLateness()
-	l, exact := &c.lateness, c.knowsPrimary()
+	l := &c.lateness
 	told := l.told
 	l.told = 0
 	switch {
-	case told == 0 && !l.rests && l.least > clientFloor+latenessSlack:
+	case told == 0 && l.least > clientFloor+latenessSlack:
 		return fmt.Sprintf("does not complain, although it has been late for %v and has heard f+1 members meanwhile", l.least)
-	case told == 0 && !l.rests && !l.pinged && l.unheard > clientFloor:
+	case told == 0 && !l.pinged && l.unheard > clientFloor:
 		return fmt.Sprintf("does not ping the members, although it has been late for %v", l.unheard)
 	case told == 0:
 		return ""
@@ -175,9 +177,7 @@ func (c *simClient) checkLateness() string {
 		return fmt.Sprintf("sends a PREFER that changes nothing to %d of %d members", told, c.epochs.Members().Len())
 	case l.most < clientFloor-latenessSlack:
 		return fmt.Sprintf("complains after a lateness of at most %v", l.most)
-	case exact && l.rests:
-		return "complains about two primaries in a row"
-	case exact && l.counted < l.quietTo:
+	case c.knowsPrimary() && l.counted < l.quietTo:
 		return fmt.Sprintf("complains again %v before the end of a pause of %v", l.quietTo-l.counted, l.pause)
 	}
 	c.w.Sometimes(clientComplained, true)

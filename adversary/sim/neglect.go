@@ -154,7 +154,7 @@ func (x *received) enterNeglect(h *host, view message.Rank) {
 	switch {
 	case !sameEpoch:
 		n.usual, n.lag.awaited = 0, 0
-	case len(left) == 1 && (left[0].Cause == core.CauseTerm || x.short.spared):
+	case len(left) == 1 && (left[0].Cause == core.CauseTerm || x.short.earlier.spared):
 		n.usual = max(n.usual, n.longest)
 	default:
 		n.usual = max(x.term.least, termTimeouts*h.config().TimeoutCap)

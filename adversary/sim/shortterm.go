@@ -33,15 +33,29 @@ type shortTerm struct {
 
 	least, most clock.Duration // bounds of the timeout in this view
 	overAt      clock.Instant  // since when the primary must hand over, or zero
-	spared      bool           // the last view that it left has certainly ended without a deposition
+	members     complainants
+	earlier     earlierTerms
 	queue       queueBound
+}
+
+// complainants bounds the set of members whose reports have counted in a view.
+type complainants struct{ certain, possible message.MemberSet }
+
+// earlierTerms is what the views that a replica has left mean for its target view.
+type earlierTerms struct {
+	resting complainants // of the last entered view
+	spared  bool         // the last view has certainly ended without a deposition
+
+	// After a term that its queue has lengthened, the views up to owedTo may last as long.
+	owed   clock.Duration
+	owedTo message.View
 }
 
 // queueBound bounds q from above. No average of the blocks' times exceeds the longest one.
 type queueBound struct {
 	former  clock.Duration // as of the last view that was left
 	entered message.View   // after the last output
-	waiting []blockSeen    // the blocks that are not executed
+	waiting []blockSeen    // the blocks that are not decided
 	longest clock.Duration
 	timed   bool // the view has certainly had a block to time
 }
@@ -51,41 +65,69 @@ type blockSeen struct {
 	at  clock.Instant
 }
 
-// onComplaint records a complaint, unless the replica must ignore it.
-func (x *received) onComplaint(h *host, certain bool) {
-	s, now := &x.short, h.now()
-	if s.began.IsZero() || now.Sub(s.began) < floor {
-		h.w.Sometimes(complaintEarly, certain)
-		return
-	}
-	if x.epoch.votes(h.id) && x.epoch.primary(s.view) != x.epoch.primary(s.view+1) {
-		s.first = cmp.Or(s.first, now)
-		s.last = now
-	}
-	if certain && s.last == now && !s.beganBy.IsZero() && now.Sub(s.beganBy) >= floor {
+// heeds reports whether the replica may take a complaint to concern its target view, and whether it certainly does.
+func (x *received) heeds(h *host) (may, must bool) {
+	s := &x.short
+	settled := func(began clock.Instant) bool { return !began.IsZero() && h.now().Sub(began) >= floor }
+	hasTerm := x.epoch.votes(h.id) && x.epoch.primary(s.view) != x.epoch.primary(s.view+1)
+	return hasTerm && settled(s.began), hasTerm && settled(s.beganBy)
+}
+
+func (s *shortTerm) onComplaint(now clock.Instant, certain bool) {
+	s.first = cmp.Or(s.first, now)
+	s.last = now
+	if certain {
 		s.certainAt = cmp.Or(s.certainAt, now)
 	}
 }
 
 // noteComplaint records a message that the core is about to get, if it is a complaint.
 func (x *received) noteComplaint(h *host, v message.Verified) {
-	if v.Message().Kind() == message.KindPrefer || !v.FromClient() && x.complains(h, v.From(), v.Message()) {
-		x.onComplaint(h, v.Epoch() == x.epoch.number)
+	current := v.Epoch() == x.epoch.number
+	if !v.FromClient() {
+		x.noteOverdue(h, v.From(), v.Message(), current)
+		return
+	}
+	if v.Message().Kind() != message.KindPrefer {
+		return
+	}
+	may, must := x.heeds(h)
+	h.w.Sometimes(complaintEarly, !may)
+	if may {
+		x.short.onComplaint(h.now(), must && current)
 	}
 }
 
 // noteOwnComplaint records the complaint that an output may have.
 func (x *received) noteOwnComplaint(h *host, out *core.Output) {
-	if slices.ContainsFunc(out.Send, func(s core.Outgoing) bool { return s.All && x.complains(h, h.id, s.Msg) }) {
-		x.onComplaint(h, false)
+	for _, s := range out.Send {
+		if s.All {
+			x.noteOverdue(h, h.id, s.Msg, false)
+		}
 	}
 }
 
-// complains reports whether a backup takes a member's message for a complaint.
-func (x *received) complains(h *host, from message.ReplicaID, msg message.Message) bool {
+// noteOverdue records a member's report of a request that it has submitted. A backup takes that for a complaint, unless the
+// member has complained about the previous view, or the backup's execution lags.
+func (x *received) noteOverdue(h *host, from message.ReplicaID, msg message.Message, certain bool) {
 	m, ok := msg.(*message.Requests)
-	own := ok && m.Overdue && len(m.List) > 0 && m.List[0].Client == h.w.hosts[from].signer.Public()
-	return own && x.epoch.primary(x.short.view) != h.id
+	if !ok || !m.Overdue || len(m.List) == 0 || m.List[0].Client != h.w.hosts[from].signer.Public() {
+		return
+	}
+	s, status := &x.short, h.core.Progress()
+	_, statement := m.List[0].Statement()
+	may, must := x.heeds(h)
+	if !may || statement || m.List[0].EpochBound() || s.earlier.resting.certain.Has(int(from)) {
+		return
+	}
+	certain = certain && must && !s.earlier.resting.possible.Has(int(from)) && status.Applied >= status.Decided.Seq
+	s.members.possible.Add(int(from))
+	if certain {
+		s.members.certain.Add(int(from))
+	}
+	if x.epoch.primary(s.view) != h.id {
+		s.onComplaint(h.now(), certain)
+	}
 }
 
 // mayBeOver reports whether the short term may have ended, at least so long ago.
@@ -96,11 +138,18 @@ func (s *shortTerm) mayBeOver(h *host, ago clock.Duration) bool {
 
 // latestEnd returns when the short term has certainly ended, or zero if it need not end.
 func (s *shortTerm) latestEnd(h *host) clock.Instant {
-	length := max(termTimeouts*s.most, termQueues*(s.queue.former-queueFree))
+	length := max(termTimeouts*s.most, s.queue.length(), s.owed())
 	if !s.binds(h) || length >= h.w.sc.term() {
 		return clock.Instant{}
 	}
 	return s.beganBy.Add(max(length, s.certainAt.Sub(s.beganBy)))
+}
+
+func (s *shortTerm) owed() clock.Duration {
+	if s.view > s.earlier.owedTo {
+		return 0
+	}
+	return s.earlier.owed
 }
 
 // mayResign reports whether the primary of a view may hand over for a complaint.
@@ -143,7 +192,9 @@ func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
 		o.w.fail("T13", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.starts, what))
 	}
 	if !leads && !s.last.IsZero() && now.Sub(s.last) >= max(o.w.sc.term(), termTimeouts*s.most)+graceTimeouts*s.most {
-		*s = shortTerm{view: s.view, began: s.began, beganBy: s.beganBy, least: s.least, most: s.most, queue: s.queue} // all have lapsed
+		s.first = clock.Instant{} // all complaints have lapsed
+		s.last = clock.Instant{}
+		s.certainAt = clock.Instant{}
 	}
 }
 
@@ -183,31 +234,50 @@ func (x *received) checkShortEnd(h *host, out *core.Output, leads bool) string {
 
 // leaveShortTerm begins the next target view.
 func (x *received) leaveShortTerm(h *host, status *core.Status) {
-	s, q := &x.short, &x.short.queue
-	q.measure(h.now())
-	switch {
-	case q.entered == s.view && q.timed:
-		q.former = max(min(q.longest, queueMost), q.former/2)
-	case x.state.View >= s.view && (x.state.View < x.target(h) || q.entered == s.view):
-		q.former = queueMost // an entered view may have failed without a block
+	s, q, now := &x.short, &x.short.queue, h.now()
+	next := s.earlier
+	earned := min(now.Sub(s.began), q.length(), h.w.sc.term())
+	if !s.first.IsZero() && earned > termTimeouts*s.least {
+		next.owed = max(earned, s.owed())
+		next.owedTo = s.view + message.View(len(x.epoch.Voters)) - 2
 	}
-	n := &x.requests.neglect
-	calm := q.entered == s.view && n.longest+h.now().Sub(n.turnAt) < floor // neither T1 nor half of the patience has passed
-	end := s.latestEnd(h)
-	spared := s.binds(h) && calm || !end.IsZero() && !h.now().Before(end)
-	*s = shortTerm{view: x.target(h), most: status.Timeout, spared: spared, queue: queueBound{former: q.former}}
+	entered := q.entered == s.view
+	n, end := &x.requests.neglect, s.latestEnd(h)
+	calm := entered && n.longest+now.Sub(n.turnAt) < floor // neither T1 nor half of the patience has passed
+	next.spared = s.binds(h) && calm || !end.IsZero() && !now.Before(end)
+	q.measure(now)
+	switch {
+	case entered:
+		next.resting = s.members
+		q.close()
+	case x.state.View >= s.view && x.state.View < x.target(h): // a view was entered and left in one turn
+		next.resting = complainants{possible: s.members.possible}
+		q.former = queueMost
+	}
+	*s = shortTerm{view: x.target(h), most: status.Timeout, earlier: next, queue: queueBound{former: q.former}}
+}
+
+// length returns the longest term that the queue can earn.
+func (q *queueBound) length() clock.Duration { return termQueues * (q.former - queueFree) }
+
+// close updates q for an entered view. One that has failed without a block counts as the longest queue.
+func (q *queueBound) close() {
+	if !q.timed {
+		q.longest = queueMost
+	}
+	q.former = max(min(q.longest, queueMost), q.former/2)
 }
 
 // note times the blocks of an entered view. The replica may also time one that it has seen and not accepted.
 func (q *queueBound) note(now clock.Instant, seen message.Seq, s *core.Status) {
 	q.entered = s.View
 	q.measure(now)
-	q.waiting = slices.DeleteFunc(q.waiting, func(b blockSeen) bool { return b.seq <= s.Applied })
-	top := max(s.Tip.Seq, s.Base.Seq, s.Decided.Seq, seen)
-	if s.View == s.Target && top > s.Applied && (len(q.waiting) == 0 || top > q.waiting[len(q.waiting)-1].seq) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(b blockSeen) bool { return b.seq <= s.Decided.Seq })
+	top := max(s.Tip.Seq, s.Base.Seq, seen)
+	if s.View == s.Target && top > s.Decided.Seq && (len(q.waiting) == 0 || top > q.waiting[len(q.waiting)-1].seq) {
 		q.waiting = append(q.waiting, blockSeen{top, now})
 	}
-	q.timed = q.timed || s.View == s.Target && s.Tip.Seq > max(s.Applied, s.Base.Seq)
+	q.timed = q.timed || s.View == s.Target && s.Tip.Seq > max(s.Decided.Seq, s.Base.Seq)
 }
 
 func (q *queueBound) measure(now clock.Instant) {

@@ -17,7 +17,7 @@ var groupChances = []struct {
 const lagPercent = 8
 
 // goalPercent is the percentage of runs that have a goal.
-const goalPercent = 10
+const goalPercent = 12
 
 // needs lists the kinds that a kind or group brings with it. It is not drawn if Options.Without names one of them.
 var needs = map[string][]string{

@@ -245,12 +245,16 @@ var floodKinds = map[sim.FloodKind]string{
 	sim.FloodBundles:    "bundles of operations",
 	sim.FloodQueries:    "bundles of ordered queries",
 	sim.FloodReads:      "reads with many queries",
+	sim.FloodComplaints: "false complaints about the primary",
 }
 
 func (s *Story) flood(f sim.Flood) fault {
 	target, accomplice := s.label(f.Replica), ""
-	if f.Kind == "" {
+	switch {
+	case f.Kind == "", f.Audience == "all":
 		target = "all replicas"
+	case f.Audience != "":
+		target = "the " + f.Audience
 	}
 	if list := s.Scenario.Byzantine; len(list) > 0 {
 		accomplice = s.label(list[0].Replica)
