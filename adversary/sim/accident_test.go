@@ -78,7 +78,8 @@ func silence(t *testing.T, kill clock.Duration, accident func(*sim.Scenario)) (l
 
 // Applications take up to half a second per block, which is longer than a timeout and varies between replicas. That
 // must not cause a view change, unless the primary holds the others up: they have executed everything, and its window
-// or its backlog is full because it has not (spec T1, B5).
+// or its backlog is full because it has not (spec T1, B5). A client may complain of the waits, but a short term is no
+// deposition (spec T13).
 func TestSlowApplicationsDeposeNobody(t *testing.T) {
 	longtest.Slow(t)
 	const interval = 8
@@ -91,6 +92,7 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 			}
 			suspects, full := make([]uint64, 4), make([]clock.Duration, 4) // when its window or backlog was last full
 			var suspected [4]bool
+			afterComplaint := 0
 			r := sim.Play(sc, sim.WithObserver(func(w *sim.World, i int) {
 				s := w.Status(i)
 				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog {
@@ -102,6 +104,10 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 					return
 				}
 				suspects[i] = s.Stats.Suspects
+				if n := w.ShortTermSuspicions(); n > afterComplaint {
+					afterComplaint = n
+					return
+				}
 				require.True(t, stands || s.Decided.Seq == s.Applied, "seed %d, %d clients: replica %d has work, and suspects", seed, clients, i)
 				require.LessOrEqual(t, w.Now()-full[s.View%4], s.Timeout, "seed %d, %d clients: the primary had room", seed, clients)
 			}))

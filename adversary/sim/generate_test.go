@@ -228,7 +228,7 @@ func TestWith(t *testing.T) {
 // The attacker's invented client keeps the only session in use. The other clients get one only from a reservation (spec X13).
 func TestInventedClientKeepsTheOnlySession(t *testing.T) {
 	longtest.Slow(t)
-	sc := sim.Generate(sim.Seed(697392160), sim.Options{Decisions: 20})
+	sc := saved(t, "only-session")
 	require.Equal(t, []sim.Liar{{Replica: 0, Behaviour: "cut-terms"}}, sc.Byzantine)
 	require.Equal(t, 1, sc.Sessions)
 
