@@ -21,6 +21,8 @@ var worlds = map[string]sim.Scenario{
 	// The Byzantine replica leads the first view or none, and there are no other faults.
 	"calm":   {Burst: true, Interval: 4, Byzantine: liars(0)},
 	"backup": {Burst: true, Interval: 4, Byzantine: liars(2)},
+	// Like calm, but no complaint arrives, on which the Byzantine replica's core would hand over (spec T13).
+	"unheard": {Burst: true, Interval: 4, Byzantine: liars(0), Rules: []sim.Rule{{Do: sim.Drop, Kinds: []string{"PREFER"}, Always: true}}},
 	// The client pauses between operations.
 	"idle": {Clients: 1, Ahead: 1, Decisions: 12, Heal: 1500 * ms, Byzantine: liars(2)},
 	// The first primary pauses. The Byzantine replica leads the next view, or votes in it.
