@@ -54,3 +54,14 @@ func TestSpareCapacityNeedsNoBudget(t *testing.T) {
 	addObligations(p, 2, 1, 0)
 	require.Zero(t, offer(p, 1, forwardedBy(1), false), "another request waits for a block")
 }
+
+func TestBackupRefillsNoBudget(t *testing.T) {
+	p := newPool(t, 4, 2)
+	require.Equal(t, relayBurst>>14, offer(p, 1, forwardedBy(1), false))
+
+	p.Now = p.Now.Add(60 * clock.Second)
+	require.Zero(t, offer(p, 2, forwardedBy(1), false))
+
+	p.Actions.Leave(2, nil)
+	require.Equal(t, relayBurst>>14, offer(p, 3, forwardedBy(1), false), "its turn has come")
+}
