@@ -65,7 +65,7 @@ var oracles = []Oracle{
 	{"R7", "a replica starts with the state that execution produces and with the hard state that it last wrote", "at each start"},
 	{"T1", "an operation that its own replica has rejected as busy is never executed, and requests and changes of members finish within a term for each faulty primary and a bounded number of timeouts", "after each execution, and regularly in runs with a stalling primary"},
 	{"T8", "no replica suspects a primary that makes progress within its term, which only a timely complaint shortens, and neglects none of its requests, and after the network heals no loaded view outlasts its term and grace", "after each turn"},
-	{"T10", "a pool admits the requests that a member forwards only within that member's budget, or one at a time", "at each forwarded request"},
+	{"T10", "a pool admits the requests that a member forwards only within that member's budget, which only the primary refills, or exceeds by one request at a time", "at each forwarded request"},
 	{"T13", "a client complains after a floor of lateness and no sooner, with doubling pauses; after a complaint that counts, a primary hands over and a backup suspects it by the end of the short term", "after each turn"},
 	{"V4", "a replica that has logged a fork of its epoch does not start again", "at each start, with more than f faulty replicas"},
 	{"W1", "a replica answers a client's newest WATCH as soon as it can, and reads only retained events", "after each WATCH and execution"},

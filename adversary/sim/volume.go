@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
-	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -46,10 +45,15 @@ type volumes struct {
 }
 
 type memberVolume struct {
-	offered, admitted bucket       // upper and lower bound of the used budget
-	spareAt           core.Marks   // when a request may last have taken spare capacity
-	link              bucket       // lower bound of the bytes beyond the allowance
-	announced         message.Rank // its highest NEW-VIEW
+	total   int64  // the bytes that it has forwarded, which bound the used budget at a backup
+	offered bucket // the same bound at the primary
+
+	admitted bucket       // lower bound of the used budget
+	target   message.Rank // the view in which that was counted
+	spareAt  message.Seq  // the last decided block when a request may last have taken spare capacity, plus 1
+
+	link      bucket       // lower bound of the bytes beyond the allowance
+	announced message.Rank // its highest NEW-VIEW
 }
 
 func newVolumes(h *host) volumes {
@@ -64,38 +68,44 @@ func (h *host) countReleased(b *message.Header) {
 	}
 }
 
-// withinBudget records a request that a member forwards, and reports whether the pool certainly has the budget for it.
+// withinBudget records a request that a member forwards, and reports whether the pool certainly has the budget for it. Only
+// the primary refills a budget.
 func (h *host) withinBudget(from message.ReplicaID, r *message.Request) bool {
-	b := &h.volumes.members[from].offered
-	b.leak(h.now(), relayRate/2, 0, 0) // the pool rounds down
-	within := b.bytes < relayBurst
-	b.bytes = min(b.bytes+int64(r.Size()), relayBurst+int64(h.w.validator.Limits().PayloadBytes))
+	x := &h.volumes.members[from]
+	x.offered.leak(h.now(), relayRate/2, 0, 0) // the pool rounds down
+	within := x.total < relayBurst || x.offered.bytes < relayBurst && h.leads(h.core.Progress().Target)
+	x.total += int64(r.Size())
+	x.offered.bytes += int64(r.Size())
 	h.w.Sometimes(relayBudgetUsed, !within)
 	return within
 }
 
 // checkRelayed is called after the core has got a message, with the size of its pool before. Beyond the budget, a member
-// gets one request into the pool, and the next one only when that has left.
+// gets one request into the primary's pool, and the next one only when that has left.
 func (h *host) checkRelayed(v message.Verified, pooled int) {
 	m, ok := v.Message().(*message.Requests)
-	if !ok || h.faulty || v.FromClient() || v.From() == h.id || m.Overdue || len(m.List) != 1 || h.core.Pooled() != pooled+1 {
+	if !ok || h.faulty || v.FromClient() || v.From() == h.id || m.Overdue || len(m.List) != 1 {
 		return
 	}
-	x, marks := &h.volumes.members[v.From()], h.core.Marks()
-	if m.List[0].Client == h.w.hosts[v.From()].signer.Public() {
+	if h.core.Pooled() != pooled+1 || m.List[0].Client == h.w.hosts[v.From()].signer.Public() {
 		return
 	}
-	marks = core.Marks{Epoch: marks.Epoch, Decided: marks.Decided}
-	if marks.Epoch != x.spareAt.Epoch {
-		x.admitted.bytes = 0
+	x, s := &h.volumes.members[v.From()], h.core.Progress()
+	if target := (message.Rank{Epoch: s.Epoch, View: s.Target}); target != x.target {
+		x.target = target
+		x.admitted.bytes = 0 // a new primary makes up for the time in which it has not refilled
 	}
-	if pooled == 0 || marks != x.spareAt || h.w.sc.Pool > 0 {
-		x.spareAt = marks
-		return
+	limit := int64(relayBurst)
+	if s.Primary == h.id {
+		if pooled == 0 || x.spareAt <= s.Decided.Seq || h.w.sc.Pool > 0 {
+			x.spareAt = s.Decided.Seq + 1
+			return
+		}
+		x.admitted.leak(h.now(), relayRate, h.volumes.decided/relayShare, 0)
+		unreleased := max(int64(s.Decided.Seq)-int64(h.w.oracle.received[h.at].requests.released), 0)
+		limit += unreleased * int64(h.w.validator.Limits().PayloadBytes) / relayShare
 	}
-	x.admitted.leak(h.now(), relayRate, h.volumes.decided/relayShare, 0)
-	unreleased := max(int64(marks.Decided)-int64(h.w.oracle.received[h.at].requests.released), 0)
-	if x.admitted.bytes >= relayBurst+unreleased*int64(h.w.validator.Limits().PayloadBytes)/relayShare {
+	if x.admitted.bytes >= limit {
 		h.w.fail("T10", fmt.Sprintf("replica %d admits a request that replica %d forwards, which has used %d bytes of its budget", h.at, v.From(), x.admitted.bytes))
 	}
 	x.admitted.bytes += int64(m.List[0].Size())
