@@ -484,10 +484,10 @@ var all = []Bug{
 	{ID: "M647", Class: Medium, Layer: Core, Rule: "T13", What: "the backups leave the end of a short term to the primary"},
 	{ID: "M648", Class: Directed, Layer: Core, Rule: "T13", What: "the queue of an earlier view never fades"},
 	{ID: "M649", Class: Directed, Layer: Core, Rule: "T13 T11", What: "the end of a short term counts as a deposition"},
-	{ID: "M650", Class: Directed, Layer: Core, Rule: "T13", What: "one member can shorten two terms in a row"},
+	{ID: "M650", Class: Medium, Layer: Core, Rule: "T13", What: "one member can shorten two terms in a row"},
 	{ID: "M651", Class: Medium, Layer: Client, Rule: "T13", What: "the pause between a client's complaints does not double"},
 	{ID: "M652", Class: Medium, Layer: Client, Rule: "T13", What: "a client counts as lateness the time in which it hears nobody"},
 	{ID: "M653", Class: Medium, Layer: Client, Rule: "T13", What: "a late client never complains"},
-	{ID: "M654", Class: Medium, Layer: Core, Rule: "T10", What: "the pool admits any number of forwarded bytes"},
-	{ID: "M655", Class: Medium, Layer: Waste, Rule: "D6", What: "a link is not paused for the bytes of its requests"},
+	{ID: "M654", Class: Directed, Layer: Core, Rule: "T10", What: "the pool admits any number of forwarded bytes"},
+	{ID: "M655", Class: Directed, Layer: Waste, Rule: "D6", What: "a link is not paused for the bytes of its requests"},
 }
