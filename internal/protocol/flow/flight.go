@@ -37,6 +37,13 @@ func (t *Turn) linkTime() clock.Duration {
 // timeout does.
 func ColdLimit(baseRTT clock.Duration) int { return max(ColdBytes, distanceBytes(baseRTT)) }
 
+// CopyGain is the inverse of the share of a link that copies of requests get.
+const CopyGain = 8
+
+// CopyCost returns what one of n members is charged for forwarding a client's request. All backups may forward the same one,
+// and the primary usually has it already (spec T9).
+func CopyCost(size, n int) int { return max(min(size, ColdBytes)*CopyGain*(n-1), size) }
+
 func distanceBytes(baseRTT clock.Duration) int {
 	return int(min(baseRTT, clock.Second)/clock.Millisecond) * coldBytesPerMilli
 }

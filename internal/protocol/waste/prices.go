@@ -22,7 +22,6 @@ const (
 // These mirror the limits of a correct sender.
 const (
 	repeatsPerFloor = 8    // retransmissions (spec S3)
-	copyGain        = 8    // a forwarded byte is charged this many times for each backup (spec T9)
 	repeatedMax     = 1024 // requests that are forwarded again in half a timeout (spec T9)
 	cacheTurnover   = 16   // the signature cache holds that many times repeatedMax
 )
@@ -89,7 +88,7 @@ func copyWork(bytes int) share.Work { return voteWork + 1 + share.Work(bytes/pla
 
 // forwardedWork prices the most requests that one of n members forwards for a charge (spec T9).
 func forwardedWork(charge, n int) share.Work {
-	return share.Work(charge) * copyWork(0) / share.Work(copyGain*max(n-1, 1)*requestBytesMin)
+	return share.Work(charge) * copyWork(0) / share.Work(flow.CopyGain*max(n-1, 1)*requestBytesMin)
 }
 
 // blockCredit is what a decided block explains: three votes, pieces of twice its size, a copy of each request, and the

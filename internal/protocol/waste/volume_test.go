@@ -39,6 +39,39 @@ func TestValidFloodIsPaused(t *testing.T) {
 	}
 }
 
+// dropFor returns how many requests are read in some time, of which the pool admits none. after is called with each.
+func (f *fixture) dropFor(d clock.Duration, after func(message.Request)) (count int) {
+	for end := f.now.Add(d); f.now.Before(end); count++ {
+		frame := f.forwarded(1, false)
+		r := &frame.Verified.Message().(*message.Requests).List[0]
+		r.Number = uint64(count)
+		f.OnFrame(f.now, backup, frame)
+		f.OnDropped(f.now, frame.Verified, func(*message.Request) bool { return true })
+		after(*r)
+		f.pass(f.MemberPause(f.now, backup) + 100*clock.Millisecond)
+	}
+	return count
+}
+
+// A correct member is charged 24 times the size of a client's request, until that is decided (spec T9).
+func TestDroppedRequestsCountLikeTheSendersCharge(t *testing.T) {
+	f := newFixture(t)
+	decide := func(r message.Request) {
+		b := &message.Block{Header: message.Header{PayloadSize: uint32(r.Size())}, Payload: &message.Payload{Requests: []message.Request{r}}}
+		f.OnDecided(f.now, b)
+	}
+	require.Equal(t, 1000, f.dropFor(100*clock.Second, decide), "the client has also sent them to the primary")
+
+	f = newFixture(t)
+	require.InDelta(t, 100*18/24, f.dropFor(100*clock.Second, func(message.Request) {}), 5)
+
+	f = newFixture(t)
+	require.InDelta(t, 100*18/24, f.dropFor(100*clock.Second, func(r message.Request) {
+		r.Op = nil
+		decide(r)
+	}), 5, "shorter requests with the same keys")
+}
+
 func TestOnlyOwnBlocksRaiseTheAllowance(t *testing.T) {
 	for view, paused := range map[message.View]bool{0: false, 2: true} {
 		f := newFixture(t)

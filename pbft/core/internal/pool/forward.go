@@ -20,9 +20,6 @@ const (
 	requestsBytes = 1 << 20
 )
 
-// copyGain is the inverse of the share of a link that copies of requests get.
-const copyGain = 8
-
 func (p *Pool) coldBytes() int { return flow.ColdLimit(p.peers.Estimates().BaseRTT) }
 
 // forwardable reports whether other members accept r from this replica. If clients do not sign, they accept only this
@@ -68,13 +65,12 @@ func (p *Pool) takeToForward() (list []message.Request) {
 	return list
 }
 
-// forwardCost returns what forwarding a request is charged. All backups may forward the same request of a client, and
-// the primary usually has it already.
+// forwardCost returns what forwarding a request is charged.
 func (p *Pool) forwardCost(r *message.Request) int {
 	if p.ownRequest(r) {
 		return r.Size()
 	}
-	return max(min(r.Size(), flow.ColdBytes)*copyGain*(p.N-1), r.Size())
+	return flow.CopyCost(r.Size(), p.N)
 }
 
 // drainForwarded reduces the charge by one limit for each flight time that has passed.

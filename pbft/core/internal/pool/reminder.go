@@ -73,7 +73,7 @@ func (x *pending) asOverdue() *message.Requests {
 // the primary alone costs a link n-1 times its size.
 func (p *Pool) reminderPause(r *message.Request) clock.Duration {
 	transfer := flow.AssumedPerKB * clock.Duration(r.Size()) / 1024 * clock.Duration(p.N-1)
-	return min(copyGain*transfer, p.Cap)
+	return min(flow.CopyGain*transfer, p.Cap)
 }
 
 // oldestForwardable returns the oldest request that other members accept from this replica, or nil.
