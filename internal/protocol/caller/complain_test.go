@@ -105,6 +105,18 @@ func TestFirstViewNeedNotBeViewZero(t *testing.T) {
 	require.Len(t, w.preferences, 4)
 }
 
+func TestNumberKeptForAProofHidesNoWait(t *testing.T) {
+	w := newComplainer(t, 4)
+	require.NoError(t, w.Submit(&Op{Keep: true}))
+	w.waitUnanswered(ms)
+	w.answer("done")
+	require.NoError(t, w.Submit(&Op{}))
+
+	w.waitUnanswered(5 * RetryMin)
+
+	require.Len(t, w.preferences, 4)
+}
+
 func TestShortRetryMinHastensNoComplaint(t *testing.T) {
 	w := &complainer{oneThread: newOneThread(t, func(cfg *Config) { cfg.RetryMin = ms }), answering: 4}
 	require.NoError(t, w.Submit(&Op{}))
