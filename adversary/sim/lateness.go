@@ -148,12 +148,13 @@ func (c *simClient) notePrimary() {
 	c.countLateness()
 	l := &c.lateness
 	switch {
+	case !c.targets.confirmed: // that primary may have led all along
 	case l.answered && l.latency.least > 0:
 		l.former = l.latency
 	case l.latency.most > 0: // the client may have measured nothing
 		l.former = span{0, unknownLatency}
 	}
-	if len(l.sent) > 0 {
+	if len(l.sent) > 0 && c.targets.confirmed {
 		age := l.counted - l.sent[0].at
 		l.former = span{max(l.former.least, age), max(l.former.most, age)}
 	}

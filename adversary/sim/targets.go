@@ -17,6 +17,9 @@ type targets struct {
 	replaced int            // 1 + the former primary, until it answers or another member has failed the client
 	fresh    []uint64       // numbers of the requests signed in this turn
 	offers   []offer        // of this turn
+
+	replied   message.MemberSet // the members that have reported any view
+	confirmed bool              // f+1 of them have reported view, which is only assumed until then (spec T13)
 }
 
 // offer is a message with the members to whose links it was passed.
@@ -57,6 +60,9 @@ func (c *simClient) onView(member int, view message.View) {
 		t.replaced = 1 + int(e.primary(before))
 		c.notePrimary()
 	}
+	t.replied.Add(member)
+	confirms := func(r int) bool { return t.replied.Has(r) && t.views[r] == t.view }
+	t.confirmed = t.confirmed || e.powerIf(confirms) >= e.weak()
 }
 
 // onOffered records that a message was passed to a member's link.

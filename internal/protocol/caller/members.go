@@ -50,6 +50,7 @@ func (c *Caller) renumber(members *message.Members) {
 	for i, m := range c.route.members {
 		if k := moved(i); k >= 0 {
 			reports[k], route.members[k].linked, route.members[k].lastReply = c.reports[i], m.linked, m.lastReply
+			reports[k].replied = false
 			if c.distance.linked.Has(i) {
 				linked.Add(k)
 			}

@@ -43,6 +43,7 @@ type report struct {
 	epoch    message.Epoch // the newest epoch that it has announced
 	view     message.View  // the view that it has reported since then
 	heard    clock.Instant // when it last sent replies, or answered a ping
+	replied  bool          // it has named a view in the client's present epoch
 	relinked bool          // it has not reported a view since its link came up
 }
 
