@@ -76,6 +76,18 @@ func silence(t *testing.T, kill clock.Duration, accident func(*sim.Scenario)) (l
 	return longest
 }
 
+// othersLag reports whether two other replicas of four have blocks that wait for their executors. A primary may then hold
+// even an overdue request of a client that is over its share, because too few backups can suspect it (spec T12).
+func othersLag(w *sim.World, self int) bool {
+	lagging := 0
+	for i := range 4 {
+		if s := w.Status(i); i != self && s.Decided.Seq >= s.Applied+2 {
+			lagging++
+		}
+	}
+	return lagging >= 2
+}
+
 // Applications take up to half a second per block, which is longer than a timeout and varies between replicas. That
 // must not cause a view change, unless the primary holds the others up: they have executed everything, and its window
 // or its backlog is full because it has not (spec T1, B5). A client may complain of the waits, but a short term is no
@@ -95,7 +107,7 @@ func TestSlowApplicationsDeposeNobody(t *testing.T) {
 			afterComplaint := 0
 			r := sim.Play(sc, sim.WithObserver(func(w *sim.World, i int) {
 				s := w.Status(i)
-				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog {
+				if s.Decided.Seq >= s.Stable.Seq+2*interval || s.Decided.Seq >= s.Applied+backlog || s.Stats.Held > 0 && othersLag(w, i) {
 					full[i] = w.Now()
 				}
 				stands := suspected[i] && w.MayNeglect(i) // a decision does not end a suspicion of neglect (spec T11)
