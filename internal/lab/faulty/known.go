@@ -13,7 +13,8 @@ var known = []string{
 	"feign-pull",
 	servesNobody + ",complain", // shortens the terms of the others
 	"direct=omit,forwarded=omit,overdue=900ms,cover=60,overstay,clients-complain",
-	"ramp=50,forwarded=700ms,overdue=450ms,filler=5,overstay,own=10,size=60000,flood-before,complain", // earns a long term
+	"ramp=50,forwarded=700ms,overdue=450ms,filler=5,overstay,own=10,size=60000,flood-before,complain", // tries to earn a long term
+	"direct=330ms,forwarded=330ms,overdue=330ms,clients-complain",                                     // only doubles the latency, and so keeps its own term
 }
 
 // Known returns the attacks with which a search begins, for f consecutive primaries among n replicas.
