@@ -49,6 +49,8 @@ type earlierTerms struct {
 	// After a term that its queue has lengthened, the views up to owedTo may last as long.
 	owed   clock.Duration
 	owedTo message.View
+
+	early map[message.ReplicaID]bool // the members whose last turns may have ended early
 }
 
 // queueBound bounds q from above. No average of the blocks' times exceeds the longest one.
@@ -187,6 +189,7 @@ func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
 	x.directChanges[h.id] = x.changes[h.id]
 	s.began = cmp.Or(s.began, x.beginsTerm(h, x.changes))
 	s.beganBy = cmp.Or(s.beganBy, x.beginsTerm(h, x.directChanges))
+	x.noteEarlyTurns(h)
 	leads := s.view == x.state.View && h.leads(s.view)
 	if what := x.checkShortEnd(h, out, leads); what != "" {
 		o.w.fail("T13", fmt.Sprintf("replica %d (incarnation %d) %s", h.at, h.starts, what))
@@ -195,6 +198,17 @@ func (x *received) checkShortTerm(o *oracle, h *host, out *core.Output) {
 		s.first = clock.Instant{} // all complaints have lapsed
 		s.last = clock.Instant{}
 		s.certainAt = clock.Instant{}
+	}
+}
+
+// noteEarlyTurns allows a short term without a complaint, if a quorum of other members may have had short ones.
+func (x *received) noteEarlyTurns(h *host) {
+	s := &x.short
+	early := func(r int) bool {
+		return s.earlier.early[message.ReplicaID(r)] && message.ReplicaID(r) != x.epoch.primary(s.view)
+	}
+	if may, _ := x.heeds(h); may && x.epoch.powerIf(early) >= x.epoch.quorum() {
+		s.onComplaint(h.now(), false)
 	}
 }
 
@@ -241,6 +255,11 @@ func (x *received) leaveShortTerm(h *host, status *core.Status) {
 		next.owed = max(earned, s.owed())
 		next.owedTo = s.view + message.View(len(x.epoch.Voters)) - 2
 	}
+	if next.early == nil {
+		next.early = make(map[message.ReplicaID]bool)
+	}
+	whole := !s.beganBy.IsZero() && now.Sub(s.beganBy) >= h.w.sc.term()
+	next.early[x.epoch.primary(s.view)] = !s.began.IsZero() && now.Sub(s.began) >= (termTimeouts-1)*floor && !whole
 	entered := q.entered == s.view
 	n, end := &x.requests.neglect, s.latestEnd(h)
 	calm := entered && n.longest+now.Sub(n.turnAt) < floor // neither T1 nor half of the patience has passed

@@ -62,8 +62,18 @@ func TestFalseComplaintsCostOnlyHandovers(t *testing.T) {
 
 	require.Zero(t, free.Views+free.Handovers)
 	require.Zero(t, r.Views)
-	require.EqualValues(t, 3, r.Handovers, "until the member leads itself")
+	require.GreaterOrEqual(t, r.Handovers, uint64(7))
 	require.Greater(t, r.PerSec, 0.95*free.PerSec)
+}
+
+// No client complains of this primary, which would lead for five sixths of the time.
+func TestTolerablePrimaryFollowsTheShortTerms(t *testing.T) {
+	load := benchmarks.Load{Clients: 8, Outstanding: 1, For: 40 * time.Second}
+	free := runTerms(t, distant(""), load, nil)
+
+	r := runTerms(t, distant("replicas=3,direct=330ms,forwarded=330ms,overdue=330ms,clients-complain"), load, nil)
+
+	require.Greater(t, r.PerSec, 0.7*free.PerSec)
 }
 
 // The member gets long terms, and has all others shortened. It leads for about as long as two of them.

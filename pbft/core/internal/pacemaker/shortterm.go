@@ -15,6 +15,7 @@ type shortTerm struct {
 	complainant message.PublicKey // its sender
 	members     message.MemberSet // whose reports in this view were complaints, or would have been at a backup
 	over        bool              // this replica has acted on a complaint
+	follows     bool              // nobody has complained, but the other terms were short (fairshare.go)
 }
 
 // earlierTerms is what earlier views mean for a short term.
@@ -25,6 +26,8 @@ type earlierTerms struct {
 	// has, or it could lead most of the time by complaining about all others.
 	owed   clock.Duration
 	owedTo message.View
+
+	turns []clock.Duration // by member, how long its last turn lasted; 0 if that says nothing
 }
 
 // termQueues is how many times longer than the queue of blocks a short term is, because a hand-over empties and refills that.
@@ -40,9 +43,10 @@ func (c *Pacemaker) heedsComplaints() bool {
 // OnComplaint notes a client's complaint.
 func (c *Pacemaker) OnComplaint(from message.PublicKey) {
 	s := &c.short
-	if s.complained.IsZero() && c.heedsComplaints() {
+	if (s.complained.IsZero() || s.follows && !s.over) && c.heedsComplaints() {
 		s.complained = c.Now
 		s.complainant = from
+		s.follows = false
 	}
 }
 
@@ -82,6 +86,9 @@ func (c *Pacemaker) shortEnd() clock.Instant {
 		return clock.Instant{}
 	}
 	length := max(c.leastLength(c.timing.target), c.queueLength())
+	if s.follows {
+		length = max(length, c.fairLength())
+	}
 	if length >= c.termConfigured {
 		return clock.Instant{}
 	}
@@ -92,7 +99,8 @@ func (c *Pacemaker) shortEnd() clock.Instant {
 func (c *Pacemaker) closeShortTerm(left message.View) {
 	s := &c.short
 	earned := min(c.Now.Sub(s.began), c.queueLength(), c.termConfigured)
-	if !s.complained.IsZero() && earned > c.leastLength(left) {
+	c.noteTurn(left)
+	if !s.complained.IsZero() && !s.follows && earned > c.leastLength(left) {
 		c.earlier.owed = earned
 		c.earlier.owedTo = c.queue.source + c.voters() - 1 // a primary that lets blocks queue must earn nothing for itself
 	}
@@ -142,6 +150,7 @@ func (c *Pacemaker) checkShortTerm() {
 	if !s.complained.IsZero() && c.Now.Sub(s.complained) >= c.termLength()+c.termGrace() && !c.termEnded() {
 		*s = shortTerm{began: s.began, members: s.members}
 	}
+	c.followShortTerms()
 	if c.pool.Complain() {
 		c.OnOverdue(c.Self)
 	}
