@@ -18,8 +18,10 @@ const (
 	relayBurst = 256 << 10
 
 	linkRate  = (256 << 10) * int64(clock.Second/(floor/2)) * 17 / 16 // the cold limit of T9 in each half floor, and a margin
-	linkBurst = 2000 << 10                                            // that limit at its largest; three blocks come on top
+	linkBurst = 2000 << 10                                            // that limit at its largest
 	linkSaved = 80 << 20
+	copyGain  = 8 // a client's request is charged so many times for each backup, up to copyBytes of it
+	copyBytes = 256 << 10
 )
 
 // bucket is a leaky bucket of bytes.
@@ -87,7 +89,14 @@ func (h *host) checkRelayed(v message.Verified, pooled int) {
 	if !ok || h.faulty || v.FromClient() || v.From() == h.id || m.Overdue || len(m.List) != 1 {
 		return
 	}
-	if h.core.Pooled() != pooled+1 || m.List[0].Client == h.w.hosts[v.From()].signer.Public() {
+	if m.List[0].Client == h.w.hosts[v.From()].signer.Public() {
+		return
+	}
+	if h.core.Lacks(&m.List[0]) {
+		charge := min(m.List[0].Size(), copyBytes) * copyGain * (h.core.Members().Len() - 1)
+		h.addVolume(v.From(), charge-m.List[0].Size())
+	}
+	if h.core.Pooled() != pooled+1 {
 		return
 	}
 	x, s := &h.volumes.members[v.From()], h.core.Progress()
@@ -111,33 +120,39 @@ func (h *host) checkRelayed(v message.Verified, pooled int) {
 	x.admitted.bytes += int64(m.List[0].Size())
 }
 
-// checkVolume is called after a link was charged for a valid message. A backup that exceeds the allowance must be paused,
-// unless this replica is unsettled.
+// checkVolume is called after a link was charged for a valid message.
 func (h *host) checkVolume(from message.ReplicaID, msg message.Message) {
-	x := &h.volumes.members[from]
 	if m, ok := msg.(*message.NewView); ok && m.Signer == from {
-		x.announced = message.Rank{Epoch: m.Epoch, View: m.View}
+		h.volumes.members[from].announced = message.Rank{Epoch: m.Epoch, View: m.View}
 	}
 	m, ok := msg.(*message.Requests)
 	if !ok || m.Overdue && len(m.List) == 1 { // a report may be free
 		return
 	}
+	bytes := 0
+	for i := range m.List {
+		bytes += m.List[i].Size()
+	}
+	h.addVolume(from, bytes)
+}
+
+// addVolume counts bytes of a member. A backup that exceeds the allowance must be paused, unless this replica is unsettled.
+// Each byte that the replica has proposed may refund the charge for a dropped request.
+func (h *host) addVolume(from message.ReplicaID, bytes int) {
 	unsettled, lagging := h.core.Strain()
 	if lagging {
 		return
 	}
-	x.link.leak(h.now(), linkRate, 2*h.volumes.proposed, -linkSaved)
-	for i := range m.List {
-		x.link.bytes += int64(m.List[i].Size())
-	}
-	burst, marks := linkBurst+3*int64(h.w.validator.Limits().PayloadBytes), h.core.Marks()
-	x.link.bytes = min(x.link.bytes, burst+linkRate)
+	x := &h.volumes.members[from]
+	gain := int64(copyGain * (h.w.sc.Replicas - 1))
+	burst := linkBurst + gain*copyBytes + 3*int64(h.w.validator.Limits().PayloadBytes)
+	x.link.leak(h.now(), linkRate, (2+gain)*h.volumes.proposed, -linkSaved)
+	x.link.bytes = min(x.link.bytes+int64(bytes), burst+linkRate)
+	paused := h.node.Waste().MemberPause(h.now(), from) > 0
+	h.w.Sometimes(linkPausedForBytes, paused && x.link.bytes > linkBurst)
+	marks := h.core.Marks()
 	leads := h.core.Members().Primary(marks.View) == from || x.announced.Epoch == marks.Epoch && x.announced.View > marks.View
-	if x.link.bytes <= burst || unsettled || leads || h.core.Members().Index(from) < 0 {
-		return
-	}
-	h.w.Sometimes(linkPausedForBytes, true)
-	if h.node.Waste().MemberPause(h.now(), from) == 0 {
+	if x.link.bytes > burst && !paused && !unsettled && !leads && h.core.Members().Index(from) >= 0 {
 		h.w.fail("D6", fmt.Sprintf("replica %d keeps reading the link of replica %d, whose requests exceed its allowance by %d bytes", h.at, from, x.link.bytes-burst))
 	}
 }
