@@ -118,7 +118,9 @@ func TestBulkLoadDelaysOnlyItsClient(t *testing.T) {
 					assert.Empty(t, errs)
 				})
 				require.Less(t, most, c.most)
-				require.LessOrEqual(t, f.replicas[1].Status().View, c.views)
+				s := f.replicas[1].Status()
+				require.LessOrEqual(t, s.View-message.View(s.Stats.Handovers), c.views)
+				require.LessOrEqual(t, s.Stats.Handovers, uint64(1), "a client may complain once of the sudden wait (spec T13)")
 			})
 		})
 	}

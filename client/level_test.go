@@ -32,7 +32,8 @@ func TestLongOperationAtLevelZero(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, c.whole, statements.MayStayAtZero(&f.genesis))
 				require.Equal(t, c.level, f.replicas[0].Status().Level.Current)
-				require.Zero(t, f.replicas[0].Status().View)
+				s := f.replicas[0].Status()
+				require.EqualValues(t, s.View, s.Stats.Handovers, "the client may complain of its wait for the level (spec T13)")
 			})
 		})
 	}

@@ -2,6 +2,7 @@ package liveheap
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,10 @@ import (
 )
 
 // puppet is a faulty member that runs the protocol, and also sends the victim what the test tells it to.
-type puppet struct{ env *liar.Env }
+type puppet struct {
+	env     *liar.Env
+	session atomic.Pointer[message.SessionID] // of its own key, once it has proposed an opening
+}
 
 // startWithPuppet starts the cluster. The puppet ignores the requests that the victim forwards.
 func (c *cluster) startWithPuppet(id message.ReplicaID) *puppet {
@@ -25,10 +29,29 @@ func (c *cluster) startWithPuppet(id message.ReplicaID) *puppet {
 		e.OnReceive(func(from message.ReplicaID, m message.Message) bool {
 			return from == victim && m.Kind() == message.KindRequests
 		})
-		return e.Send
+		return func(to message.ReplicaID, m message.Message) {
+			p.noteOpening(m)
+			e.Send(to, m)
+		}
 	}}
 	c.start()
 	return p
+}
+
+func (p *puppet) noteOpening(m message.Message) {
+	body, ok := m.(*message.Body)
+	if !ok {
+		return
+	}
+	batch, err := message.ParseBatch(body.Raw)
+	if err != nil {
+		return
+	}
+	for i, q := range batch.Requests {
+		if q.Type == message.RequestOpen && q.Client == p.env.Key.Public() {
+			p.session.Store(&message.SessionID{Seq: body.Header.Seq, Pos: uint32(i)})
+		}
+	}
 }
 
 func (p *puppet) send(m message.Message) {
@@ -64,16 +87,18 @@ func TestFloodingBehaviours(t *testing.T) {
 	}
 }
 
-// Only a quarter of each frame is new to the pool (spec D1).
+// Only a quarter of each frame is new to the pool (spec D1). The requests are the member's own, which have no budget (spec T10).
 func TestPaddedRequests(t *testing.T) {
 	longtest.Slow(t)
-	run(t, func(_ *testing.T, c *cluster) {
+	run(t, func(t *testing.T, c *cluster) {
 		c.variables["P"] = 48
 		faulty := c.startWithPuppet(primary)
-		accomplice := c.newRawClients(1)[0]
+		_, err := c.replicas[primary].Submit(t.Context(), nil)
+		require.NoError(t, err)
+		own := &rawClient{cluster: c, key: faulty.env.Key, session: *faulty.session.Load(), number: 1}
 
 		c.flood(800, func(int) {
-			faulty.send(&message.Requests{List: slices.Repeat([]message.Request{accomplice.long()}, 4)})
+			faulty.send(&message.Requests{List: slices.Repeat([]message.Request{own.long()}, 4)})
 		})
 
 		c.requirePeak(48, "Pool")

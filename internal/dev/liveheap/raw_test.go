@@ -15,7 +15,7 @@ import (
 // rawClient is a client with a session that follows no rules, and discards its replies.
 type rawClient struct {
 	cluster  *cluster
-	key      *crypto.PrivateKey
+	key      message.Signer
 	endpoint transport.Endpoint
 	session  message.SessionID
 	number   uint64 // of the last request
@@ -76,7 +76,7 @@ func (c *cluster) opening(key *crypto.PrivateKey) message.Request {
 	return c.signed(key, message.Request{Type: message.RequestOpen, Number: 1})
 }
 
-func (c *cluster) signed(key *crypto.PrivateKey, q message.Request) message.Request {
+func (c *cluster) signed(key message.Signer, q message.Request) message.Request {
 	q.Client = key.Public()
 	q.ByDigest = q.Long()
 	require.NoError(c.t, c.door.SignRequest(key, &q))

@@ -164,7 +164,7 @@ func TestWhatReachesTheLoop(t *testing.T) {
 			"a rejected request":                   {client, q.operations(t, "no"), false},
 			"a request that a member has admitted": {1, q.operations(t, "no"), true},
 			"a request for further results":        {client, rest, false},
-			"a client's preference":                {client, new(message.Prefer), false},
+			"a client's preference":                {client, &message.Prefer{Quiet: true}, false},
 			"a question about epochs":              {1, new(message.FetchEpoch), false},
 			"an offer of snapshots":                {1, &message.Holds{First: 1}, false},
 		} {
@@ -173,6 +173,8 @@ func TestWhatReachesTheLoop(t *testing.T) {
 			require.Equal(t, c.reaches, len(q.inbox) > 0, name)
 			q.delivered()
 		}
+		q.receive(t, q.key(client), &message.Prefer{Quiet: true})
+		require.Len(t, q.inbox, 1, "a preference that changes nothing is a complaint")
 		require.NoError(t, q.Err())
 	})
 }
