@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
+	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 )
@@ -59,7 +60,11 @@ func TestFloodGetsAFixedShareAndDeposesNobody(t *testing.T) {
 
 				require.Less(t, c.ordered.Load(), seconds*row.perSecond)
 				for _, v := range c.correct {
-					require.Zero(t, v.replica.Status().View)
+					s := v.replica.Status()
+					require.LessOrEqual(t, s.View, message.View(1))
+					for _, l := range s.Left { // the attacker may complain of being held, which the primary cannot tell (spec T13)
+						require.True(t, l.Own || l.Cause == core.CauseComplaint, l.String())
+					}
 				}
 			})
 		})
