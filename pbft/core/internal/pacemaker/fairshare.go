@@ -14,15 +14,20 @@ import (
 // The rule looks only at how long views have lasted, because a complaint need not reach every replica. Each term that it
 // ends is longer than the last, so the terms return to their full length once nobody complains.
 
-// noteTurn records how long the turn of a view's primary has lasted. No complaint can end a view within three timeouts.
-func (c *Pacemaker) noteTurn(left message.View) {
-	turns := c.earlier.turns
-	for k := range min(c.Target()-left, message.View(c.N)) {
-		turns[c.Primary(left+k)] = 0
-	}
+// noteTurn records how long the turn of the target view's primary has lasted, if a false complaint may have ended it. None
+// can do that within three timeouts. A faulty member's own failure must not help to shorten the terms of others.
+func (c *Pacemaker) noteTurn() {
 	lasted := c.Now.Sub(c.short.began)
-	if c.queue.entered && lasted >= (termTimeouts-1)*c.Floor && lasted < c.termConfigured {
-		turns[c.Primary(left)] = lasted
+	if !c.queue.entered || lasted < (termTimeouts-1)*c.Floor || lasted >= c.termConfigured || c.sawPrimaryFail() {
+		lasted = 0
+	}
+	c.earlier.turns[c.Primary(c.Target())] = lasted
+}
+
+// forgetSkippedTurns is called when the target view has risen from left.
+func (c *Pacemaker) forgetSkippedTurns(left message.View) {
+	for k := range min(c.Target()-left-1, message.View(c.N)) {
+		c.earlier.turns[c.Primary(left+1+k)] = 0
 	}
 }
 

@@ -48,6 +48,16 @@ func TestTermFollowsTheShortTermsOfAQuorum(t *testing.T) {
 	}
 }
 
+func TestFailedTurnIsNoShortTerm(t *testing.T) {
+	c := inFirstView(t, 3)
+	c.pass(4 * c.Floor)
+	c.timing.suspected = true
+
+	c.enter(1)
+
+	require.Zero(t, c.earlier.turns[0])
+}
+
 func TestComplaintShortensAFollowingTerm(t *testing.T) {
 	c := afterTurns(t, 20, 20, 20)
 	c.timing.owed = OwedProposal

@@ -99,7 +99,7 @@ func (c *Pacemaker) shortEnd() clock.Instant {
 func (c *Pacemaker) closeShortTerm(left message.View) {
 	s := &c.short
 	earned := min(c.Now.Sub(s.began), c.queueLength(), c.termConfigured)
-	c.noteTurn(left)
+	c.forgetSkippedTurns(left)
 	if !s.complained.IsZero() && !s.follows && earned > c.leastLength(left) {
 		c.earlier.owed = earned
 		c.earlier.owedTo = c.queue.source + c.voters() - 1 // a primary that lets blocks queue must earn nothing for itself
