@@ -112,9 +112,9 @@ func (c *Client) explainRead(err error, why reads.Obstacle, x *reads.Read) error
 	switch {
 	case stalled || why == reads.NoObstacle:
 	case why == reads.Silence && x.Certification != nil:
-		cause = "; too few replicas have signed an answer: they may wait for a view change or a signer" + cause
+		cause = "; too few replicas have signed an answer: the query may be slow, or they may wait for other queries, a view change or a signer" + cause
 	case why == reads.Silence:
-		cause = "; too few replicas have answered: they may wait for a view change" + cause
+		cause = "; too few replicas have answered: the query may be slow, or they may wait for other queries or a view change" + cause
 	case x.Stale && x.AtLeast > c.Seen():
 		cause = fmt.Sprintf("; too few replicas have given the same answer at or above block %d, which Stale.AtLeast asks for%s", x.AtLeast, cause)
 	default:

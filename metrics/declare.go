@@ -51,6 +51,11 @@ var (
 	rejections  = replicaMetrics.add(counter, "rejected_requests_total", "Requests rejected, by reason: busy, application, session_expired, sessions_full or outside_window.", "reason")
 	busy        = replicaMetrics.add(gauge, "application_busy_seconds", "Time that the application has spent in its current call.")
 
+	viewsOpen    = replicaMetrics.add(gauge, "query_views", "Open views of the application's state.")
+	viewsAwaited = replicaMetrics.add(gauge, "waiting_reads", "Reads that wait for a view.")
+	longestQuery = replicaMetrics.add(gauge, "longest_query_seconds", "Age of the oldest query that runs on a view.")
+	interrupted  = replicaMetrics.add(counter, "interrupted_queries_total", "Queries on views that were interrupted, by cause: caller_left, timeout or displaced.", "cause")
+
 	sessions    = replicaMetrics.add(gauge, "sessions", "Sessions in the session table, including those of members.")
 	sessionsMax = replicaMetrics.add(gauge, "sessions_limit", "Client sessions that the session table can hold.")
 
@@ -161,6 +166,8 @@ var (
 	readKinds = [measure.ReadKinds]string{
 		measure.ReadLinearizable: "linearizable", measure.ReadStale: "stale", measure.ReadOrdered: "ordered", measure.ReadLocal: "local",
 	}
+	interruptionCauses = []string{"caller_left", "timeout", "displaced"}
+
 	rejectionReasons = [measure.RejectionKinds]string{
 		measure.RejectedBusy: "busy", measure.RejectedByApplication: "application", measure.RejectedSessionExpired: "session_expired",
 		measure.RejectedSessionsFull: "sessions_full", measure.RejectedOutsideWindow: "outside_window",

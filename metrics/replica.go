@@ -120,6 +120,12 @@ func (s *replicaScrape) collectRequests() {
 	for i, kind := range readKinds {
 		s.out.value(reads, float64(m.Reads[i].Load()), kind)
 	}
+	s.out.value(viewsOpen, float64(s.Views.Open))
+	s.out.value(viewsAwaited, float64(s.Views.Waiting))
+	s.out.value(longestQuery, s.Views.Longest.Seconds())
+	for i, cause := range interruptionCauses {
+		s.out.value(interrupted, float64(m.Interruptions[i].Load()), cause)
+	}
 	for i, reason := range rejectionReasons {
 		s.out.value(rejections, float64(m.Rejections[i].Load()), reason)
 	}

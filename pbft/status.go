@@ -49,6 +49,15 @@ type Status struct {
 	State    Digest
 	StateSeq message.Seq
 	Busy     time.Duration // how long the application has been in its current call, 0 if there is none
+
+	Views Views // zero unless the application answers queries from views
+}
+
+// Views describes the queries that run beside execution. See Viewer.
+type Views struct {
+	Open    int           // views that are open
+	Waiting int           // reads that wait for one of them
+	Longest time.Duration // how long the oldest running query has taken so far
 }
 
 // Status returns the status that the replica has published last. It never waits for the protocol, the disk or the
@@ -61,7 +70,7 @@ func (r *Replica) Status() Status {
 		Status: e.Core, Left: e.Left, Level: Level(e.Level), Frames: e.Frames, SyncP99: e.SyncTime, Learner: r.engine.Learner(),
 		Executed: x.Executed, Busy: x.Busy, State: x.State.Digest, StateSeq: x.State.Seq, Versions: Versions(x.Versions),
 		Replica: r.cfg.Self, Checked: r.meter.Checked(), Links: links, Err: r.Err(),
-		Wall: teller.Trouble(), AgreedTime: teller.Agreed(), Problems: r.problems(), Avoided: e.Avoided,
+		Wall: teller.Trouble(), AgreedTime: teller.Agreed(), Problems: r.problems(), Avoided: e.Avoided, Views: Views(x.Views),
 		Room: Room{
 			First: r.store.First(), Log: r.store.Size(), Pause: x.SnapshotPause, Snapshots: snapshots.Bytes,
 			Floor: snapshots.Floor, Differ: snapshots.Differ, Unrestorable: snapshots.Unrestorable, Fetching: (*Fetching)(snapshots.Download),

@@ -116,8 +116,10 @@ const (
 	KindWatch             Kind = 37
 	KindEvents            Kind = 38
 	KindPiece             Kind = 39
+	KindFetchPoint        Kind = 40
+	KindReadPoint         Kind = 41
 
-	KindCount Kind = 40 // one more than the largest
+	KindCount Kind = 42 // one more than the largest
 )
 
 var kindNames = [KindCount]string{
@@ -131,7 +133,7 @@ var kindNames = [KindCount]string{
 	KindRead: "READ", KindAnswers: "ANSWERS", KindPrefer: "PREFER",
 	KindFetchHealth: "FETCH-HEALTH", KindHealth: "HEALTH", KindFetchBackup: "FETCH-BACKUP", KindBackup: "BACKUP",
 	KindFetchConfirmation: "FETCH-CONFIRMATION", KindConfirmation: "CONFIRMATION", KindWatch: "WATCH", KindEvents: "EVENTS",
-	KindPiece: "PIECE",
+	KindPiece: "PIECE", KindFetchPoint: "FETCH-POINT", KindReadPoint: "READ-POINT",
 }
 
 // Bulk reports whether messages of this kind may be long, and therefore have a lower priority on a link (spec D2).

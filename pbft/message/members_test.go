@@ -151,7 +151,7 @@ func TestNames(t *testing.T) {
 		names[k.String()] = true
 	}
 	require.Len(t, names, int(KindCount)-1)
-	require.Equal(t, "KIND-0 KIND-40 KIND-255", fmt.Sprint(Kind(0), " ", KindCount, " ", Kind(255)))
+	require.Equal(t, "KIND-0 KIND-42 KIND-255", fmt.Sprint(Kind(0), " ", KindCount, " ", Kind(255)))
 	require.Equal(t, "PRE-PREPARE", KindPrePrepare.String())
 	require.Equal(t, "7/2/9", Rank{Epoch: 7, View: 2, Seq: 9}.String())
 	require.Equal(t, "9:0102000000000000", Point{Seq: 9, Chain: Digest{1, 2}}.String())

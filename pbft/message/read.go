@@ -17,8 +17,9 @@ type Read struct {
 	AtLeast Seq      // the replica waits for this block too, as far as it has accepted blocks
 	Queries [][]byte // from 1 to BundleMax
 
-	// Hashes asks for the hashes of long answers in place of their bodies (spec Q6). Such a Read may have no queries. The
-	// replica then abstains, which a client of release 0.9 awaits before it asks for hashes.
+	// Hashes asks for the hashes of long answers in place of their bodies (spec Q6). Such a Read may have no queries. It then
+	// withdraws the Read with its ID, or if it is Stale, the request of queries with that number (spec Q8). The replica
+	// abstains from it, which a client of release 0.9 awaits before it asks for hashes.
 	Hashes bool
 	// Challenges asks the replica to sign its answers (spec Q7). It is empty, or has one for each of up to ChallengesMax queries.
 	Challenges [][32]byte
@@ -40,6 +41,20 @@ type Answers struct {
 	Sigs [][SignatureSize]byte
 }
 
+// FetchPoint asks a member for its read point, so that the sender can read linearizably (spec Q9). Only members send it.
+type FetchPoint struct {
+	// ID is returned with the answer. A member never uses one for two reads, even across restarts.
+	ID uint64
+}
+
+// ReadPoint answers a FetchPoint. A faulty member can make up every field.
+type ReadPoint struct {
+	ID       uint64
+	Epoch    Epoch
+	Seq      Seq  // the read point (spec Q1)
+	Abstains bool // Seq must not count (spec Q2)
+}
+
 // Prefer tells a replica whether the client wants replies that it has not asked that replica for (spec H1). One
 // that changes nothing is a complaint about the primary (spec T13).
 type Prefer struct {
@@ -56,6 +71,12 @@ func (*Read) Kind() Kind { return KindRead }
 
 // Kind implements Message.
 func (*Answers) Kind() Kind { return KindAnswers }
+
+// Kind implements Message.
+func (*FetchPoint) Kind() Kind { return KindFetchPoint }
+
+// Kind implements Message.
+func (*ReadPoint) Kind() Kind { return KindReadPoint }
 
 // Kind implements Message.
 func (*Prefer) Kind() Kind { return KindPrefer }

@@ -39,7 +39,7 @@ func eachKind(t *testing.T) (*fixture, []Message) {
 			Change: w.viewChange(1, 3, w.rank(2, 8), Digest{}), Checkpoint: w.checkpoint(1, body),
 		},
 		w.snapshot(0, 128, Digest{1}), &Holds{First: 1, Snapshots: []SnapshotCert{w.snapshotCert(256, 0, 1), w.snapshotCert(128, 2, 3)}},
-		&FetchState{Seq: 128}, &State{Seq: 128}, &FetchEpoch{}, &EpochStatus{}, pieces[0],
+		&FetchState{Seq: 128}, &State{Seq: 128}, &FetchEpoch{}, &EpochStatus{}, pieces[0], &FetchPoint{}, &ReadPoint{},
 	}
 }
 

@@ -53,6 +53,8 @@ var formats = [message.KindCount]struct {
 	message.KindWatch:             {plain, reader(toWatch), writer((*encoder).watch)},
 	message.KindEvents:            {plain, checkedReader(toEvents), writer((*encoder).events)},
 	message.KindPiece:             {plain, reader(toPiece), writer((*encoder).piece)},
+	message.KindFetchPoint:        {plain, reader(toFetchPoint), writer((*encoder).fetchPoint)},
+	message.KindReadPoint:         {plain, reader(toReadPoint), writer((*encoder).readPoint)},
 }
 
 // generated is a pointer to a generated struct.

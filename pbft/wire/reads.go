@@ -81,6 +81,20 @@ func divide[T any](b []byte, size int, convert func([]byte) T) (list []T, _ erro
 	return list, nil
 }
 
+func (*encoder) fetchPoint(m *message.FetchPoint) *wirepb.FetchPoint {
+	return &wirepb.FetchPoint{Id: m.ID}
+}
+
+func toFetchPoint(p *wirepb.FetchPoint) *message.FetchPoint { return &message.FetchPoint{ID: p.Id} }
+
+func (*encoder) readPoint(m *message.ReadPoint) *wirepb.ReadPoint {
+	return &wirepb.ReadPoint{Id: m.ID, Epoch: uint64(m.Epoch), Seq: uint64(m.Seq), Abstains: m.Abstains}
+}
+
+func toReadPoint(p *wirepb.ReadPoint) *message.ReadPoint {
+	return &message.ReadPoint{ID: p.Id, Epoch: message.Epoch(p.Epoch), Seq: message.Seq(p.Seq), Abstains: p.Abstains}
+}
+
 func (*encoder) prefer(m *message.Prefer) *wirepb.Prefer { return &wirepb.Prefer{Quiet: m.Quiet} }
 
 func toPrefer(p *wirepb.Prefer) *message.Prefer { return &message.Prefer{Quiet: p.Quiet} }

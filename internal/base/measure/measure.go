@@ -28,6 +28,8 @@ type Replica struct {
 	Sessions   atomic.Int64  // in the session table
 	Reads      [ReadKinds]atomic.Uint64
 	Rejections [RejectionKinds]atomic.Uint64
+	// Interruptions counts the interrupted jobs on views, in the order of the values of reads.Interruption (spec Q8).
+	Interruptions [3]atomic.Uint64
 
 	BodiesWhole, BodiesDecoded atomic.Uint64 // received in one frame, and in pieces
 

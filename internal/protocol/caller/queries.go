@@ -3,6 +3,7 @@ package caller
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -18,6 +19,12 @@ func (c *Caller) Timeout(tries int) clock.Duration { return c.retryTimeout(tries
 
 // WrongGenesis returns an error while f+1 members have another genesis.
 func (c *Caller) WrongGenesis() error { return c.wrongGenesis }
+
+// AbandonedQueries reports whether x is an unsettled request of queries for which no caller waits.
+func (x *Call) AbandonedQueries() bool {
+	awaited := slices.ContainsFunc(x.ops, func(o *Op) bool { return !o.abandoned })
+	return x.req.Type == message.RequestQuery && !x.Ended() && !awaited
+}
 
 // Repeatable reports whether an ordered read that has ended with err may succeed if it is ordered again. Replicas do
 // not keep the answers to queries, so a lost reply ends as ErrForgotten (spec Q3).

@@ -40,7 +40,7 @@ func NeedsOperation(answer []byte) bool {
 }
 
 // Evaluate returns the encoded answers to the first queries of a Read: at least one, and further ones while they are
-// short and more returns true.
+// short and more returns true. If answer returns nil, because its query was interrupted, the list ends before that query.
 func Evaluate(queries [][]byte, answer func(query []byte) []byte, more func() bool) [][]byte {
 	return evaluate(queries, frameBytes, answer, more)
 }
@@ -50,18 +50,25 @@ func Evaluate(queries [][]byte, answer func(query []byte) []byte, more func() bo
 // query one of two answers, so a weak quorum of them agrees on one (spec Q3).
 func EvaluateOrdered(queries [][]byte, answer func(query []byte) []byte, more func() bool) []byte {
 	if !more() {
-		return message.AppendParts(nil, make([][]byte, len(queries)))
+		return Unanswered(len(queries))
 	}
 	list := evaluate(queries, orderedBytes, answer, more)
 	return message.AppendParts(nil, list[:len(queries)])
 }
 
+// Unanswered returns the result of a request that gives each of some number of queries the empty answer.
+func Unanswered(queries int) []byte { return message.AppendParts(nil, make([][]byte, queries)) }
+
 // evaluate returns a list whose capacity is the number of queries.
 func evaluate(queries [][]byte, budget int, answer func([]byte) []byte, more func() bool) [][]byte {
 	list := make([][]byte, 0, len(queries))
 	for i := 0; i < len(queries) && (i == 0 || budget > 0 && more()); i++ {
-		list = append(list, answer(queries[i]))
-		budget -= 4 + len(list[i])
+		encoded := answer(queries[i])
+		if encoded == nil {
+			break
+		}
+		list = append(list, encoded)
+		budget -= 4 + len(encoded)
 	}
 	return list
 }

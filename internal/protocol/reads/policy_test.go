@@ -67,7 +67,7 @@ func TestFaultyMemberCausesFewTimeouts(t *testing.T) {
 		f.reads(1, "    ")
 		for range 1000 {
 			f.now = f.now.Add(probePause)
-			if f.policy.atOnce() {
+			if f.policy.ordering {
 				f.reads(1, "aa a")
 			} else {
 				_, waited := f.reads(1, rounds...)

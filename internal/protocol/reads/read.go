@@ -44,7 +44,7 @@ type Read struct {
 	batch     *batch
 	heard     []heard // of the current and the previous round
 	inline    [4]heard
-	lastRound clock.Duration // from its last transmission to its end
+	lastRound clock.Duration // from its first transmission to its end
 }
 
 // heard is a member's answer to a read.

@@ -106,7 +106,7 @@ func (r *Reader) Submit(x *Read, now clock.Instant) {
 	if x.Certification != nil {
 		x.Certification.query = message.ReadDigest(x.Query)
 	}
-	if how := r.fallback(now); x.plain() && how != Open && r.policy.atOnce() {
+	if how := r.fallback(now); x.plain() && how != Open && r.policy.ordering {
 		if r.policy.probes(now) {
 			r.enqueue(&Read{Query: bytes.Clone(x.Query), probe: true})
 		}

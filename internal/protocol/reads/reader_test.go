@@ -445,7 +445,7 @@ func TestReadThatCannotBeOrderedIsAttempted(t *testing.T) {
 	} {
 		f := newOrderingFixture(t)
 		f.reads(1, "    ")
-		require.True(t, f.policy.atOnce(), name)
+		require.True(t, f.policy.ordering, name)
 		tc.change(f)
 		before := f.ended
 

@@ -56,6 +56,7 @@
 //
 //   - The requests that the pool admits.
 //   - One answer for each pull (N9, C7). Up to 32 pulls stay open.
+//   - 12,500 questions about read points in a second, and as many answers (Q9).
 //   - One LEAVE with evidence in each view.
 //   - Valid frames of a later epoch.
 //   - All frames of the primary, from its NEW-VIEW on.

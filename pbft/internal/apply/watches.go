@@ -54,7 +54,9 @@ func (x *Executor) wakeWatches() {
 
 // readEvents makes calls of the application's pbft.EventSource, and logs their failure.
 func (x *Executor) readEvents(f func() error) {
-	if err := x.guardRead("a method of EventSource", f); err != nil && x.Err() == nil && x.mayLogRead() {
+	var err error
+	_ = x.call(func() { err = x.surviveRead("a method of EventSource", f) }) // its error has stopped the replica
+	if err != nil && x.Err() == nil && x.mayLogRead() {
 		x.Log.Error("the application cannot read its events", "error", err)
 	}
 }

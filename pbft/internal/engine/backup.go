@@ -39,9 +39,7 @@ func (e *Engine) serveBackup(client transport.Peer, q *message.FetchBackup) {
 		e.Peers.Tell(client, &message.Backup{ID: q.ID, Code: message.BackupDenied})
 		return
 	}
-	e.mu.Lock()
-	point := e.published.readPoint
-	e.mu.Unlock()
+	point := e.publishedPoint()
 	m := &message.Backup{ID: q.ID, Epoch: point.Epoch, ReadPoint: point.Seq, Abstains: point.Abstains, Again: e.Core.Again}
 	query, _ := wire.Decode(q.Query)
 	if hello, ok := query.(*message.Hello); !ok {

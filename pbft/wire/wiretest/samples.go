@@ -127,6 +127,7 @@ func (c *counter) samples(yield func(message.Message) bool) {
 		sampleFetchConfirmation(), &message.Confirmation{Step: message.Digest{1}, Obstacle: 2, Again: 3, Last: 4, Signer: 5, Sig: []byte("signature")},
 		&message.Watch{Cluster: message.Digest{1}, Epoch: 7, ID: 2, After: 3, Wait: true},
 		&message.Events{ID: 1, Seq: 2, Refusal: 3, Reason: []byte("reason"), Removed: 4, Last: 5, List: []message.Event{{Block: 6, Data: []byte("event")}}}, samplePiece(),
+		&message.FetchPoint{ID: 1}, &message.ReadPoint{ID: 1, Epoch: 7, Seq: 2, Abstains: true},
 	} {
 		if !yield(m) {
 			return

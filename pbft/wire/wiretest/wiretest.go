@@ -60,6 +60,10 @@ var generators = map[message.Kind]func(*rapid.T) message.Message{
 			Sig: octets(t, message.SignatureSize),
 		}
 	},
+	message.KindFetchPoint: func(t *rapid.T) message.Message { return &message.FetchPoint{ID: number(t)} },
+	message.KindReadPoint: func(t *rapid.T) message.Message {
+		return &message.ReadPoint{ID: number(t), Epoch: epoch(t), Seq: seq(t), Abstains: boolean(t)}
+	},
 	message.KindFetchBackup: func(t *rapid.T) message.Message {
 		return &message.FetchBackup{ID: number(t), Offset: uint32(number(t)), Query: octets(t, 1+int(octet(t)))}
 	},
