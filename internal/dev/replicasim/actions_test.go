@@ -33,6 +33,7 @@ var kinds = []kind{
 	{name: "read", do: readMany, always: true, n: 12},
 	{name: "hot-key", do: contend, always: true},
 	{name: "run-ahead", do: runAhead, always: true, on: one, ms: 40},
+	{name: "hold-views", do: holdViews, always: true},
 	{name: "greed", do: greed, always: true},
 	{name: "wait", do: wait, weight: 4, always: true, ms: 12_000},
 	{name: "await-scrub", do: awaitScrub, weight: 1, needs: hasSnapshots},

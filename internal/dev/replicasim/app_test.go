@@ -156,6 +156,7 @@ type app struct {
 
 	executing  atomic.Bool
 	aborted    atomic.Bool
+	views      atomic.Int64  // that are open
 	operations atomic.Uint64 // executed since the start has finished its replay
 	postponed  atomic.Uint64 // likewise
 

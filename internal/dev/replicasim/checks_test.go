@@ -60,6 +60,7 @@ var milestones = []string{
 	reachViewChange, reachNewVersion, reachNewLevel, reachAgain, reachDiscard, reachAccept, reachOrderedQuery,
 	reachLoggedQuery, reachAuditedQuery, reachLocalWrite, reachAllRenumbered, reachHome, reachExpired, reachHandover,
 	reachDeadline, reachFirstTime, reachIndex, reachRepeat, reachLongAnswer, reachProvenAnswer, reachProvenByDevices, reachProvenEvents,
+	reachMemberRead, reachQueryBeside, reachDisplaced,
 }
 
 // settleTime is how long the cluster may take for each step of its recovery.
@@ -123,6 +124,8 @@ func settle(c *cluster, _ action) bool {
 		c.fail("liveness", "operations or reads are not answered:\n%s", c.describe())
 	} else if !c.awaitConvergence() {
 		c.fail("convergence", "the replicas do not reach the same state:\n%s", c.describe())
+	} else if !c.awaitMemberReads() {
+		c.fail("liveness", "the reads of the members do not end:\n%s", c.describe())
 	} else if !c.awaitHelping(func() bool { return c.converged() && c.count((*node).holding) == 0 }) {
 		c.fail("deadline", "a hold does not expire:\n%s", c.describe())
 	} else if !c.awaitHelping(func() bool { return c.converged() && c.count((*node).scanning) == 0 }) {

@@ -32,6 +32,8 @@
 //     two responses for one idempotency key.
 //   - A read fails, a linearizable read is not linearizable, or a stale or local read lacks what its caller has written
 //     or seen. An ordered query reaches Execute, or a log with one does not verify.
+//   - A correct member of a cluster that has recovered cannot read for itself. Too many views are open, one stays open after a
+//     stop, or a caller gets what an interrupted query has returned, while faulty clients hold views.
 //   - A certified read of an answer or of events does not end, is outdated or false, or has an invalid proof.
 //   - At interval 1, a correct replica has no head for its last block, or a false one.
 //   - A watch gets a false event, skips a retained one, does not catch up, or is misled about what a restore has kept.

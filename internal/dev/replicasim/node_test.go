@@ -125,6 +125,10 @@ func (n *node) start() (*process, error) {
 		}
 		cfg.Application = p.store
 	}
+	if c.config.Views {
+		cfg.Application = withViews(cfg.Application, p.app)
+		cfg.QueryViews = queryViews
+	}
 	var scratch func() (pbft.Application, error)
 	if c.config.Scratch {
 		scratch = func() (pbft.Application, error) {
@@ -169,6 +173,7 @@ func (p *process) watch() {
 		_ = p.replica.Close() // the errors of a dead process mean nothing
 	case <-p.replica.Done():
 	}
+	p.checkViews()
 	close(p.ended)
 	p.node.cluster.signal()
 }

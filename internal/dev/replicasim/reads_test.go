@@ -39,10 +39,14 @@ func (a *app) Query(q pbft.Query) ([]byte, error) {
 	if a.executing.Load() {
 		a.cluster.fail("execution order", "the application got a query during Execute")
 	}
+	return a.answer(a.state(), q)
+}
+
+func (a *app) answer(s state, q pbft.Query) ([]byte, error) {
 	if !isQuery(q.Data) || q.Data[5] == 0 {
 		return nil, errors.New("malformed query")
 	}
-	entries := a.state().entries
+	entries := s.entries
 	for len(entries) > 0 && !entries[len(entries)-1].writes(q.Data[5]) {
 		entries = entries[:len(entries)-1]
 	}
@@ -116,6 +120,8 @@ func runAhead(c *cluster, a action) bool {
 	}
 	c.readDuringLoad(a.N, func(r *reader) {
 		r.stale(hotKey, ahead)
+		r.anyMember(hotKey)
+		r.stale(hotKey, ahead)
 		r.linearizable(hotKey)
 	})
 	for _, n := range nodes {
@@ -155,6 +161,8 @@ func (r *reader) any(key byte) {
 			r.certifiedEvents()
 		}
 		r.certified(key)
+	case 6:
+		r.anyMember(key)
 	default:
 		r.linearizable(key)
 	}

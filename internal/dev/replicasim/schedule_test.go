@@ -48,6 +48,7 @@ type config struct {
 	Phase   int     `json:"phase,omitempty"`   // the remainder of the blocks after which it flushes
 	Lossy   bool    `json:"lossy,omitempty"`   // snapshots replace bytes that are not UTF-8
 	Scratch bool    `json:"scratch,omitempty"` // pbft.Config.Scratch is set
+	Views   bool    `json:"views,omitempty"`   // unless it is on package state, it is a pbft.Viewer
 	Wrong   []int   `json:"wrong,omitempty"`   // replicas whose program executes opTricky wrongly until it is fixed
 
 	Untested bool `json:"untested,omitempty"` // without Scratch, pbft.Config.SkipSnapshotTest is not set either

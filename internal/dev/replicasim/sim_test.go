@@ -86,6 +86,7 @@ func runSeeds(t *testing.T, count uint64, totals *totals) {
 			} else if *historyFlag || seed%historyEvery == 0 && !totals.changes && !*stateFlag {
 				s = generateHistory(seed)
 			}
+			s = addViews(s)
 			r := run(t, s)
 			failures := totals.add(r)
 			if !passed(t, s, r) && *shrinkFlag > 0 && failures <= shrinksMax {

@@ -1,8 +1,9 @@
-// Package reads answers queries without ordering them, and has both sides of the rules Q1 to Q7. The safety rules are in
+// Package reads answers queries without ordering them, and has both sides of the rules Q1 to Q9. The safety rules are in
 // docs/protocol/spec.md, and docs/protocol/policy.md gives the purpose and the bound of the others.
 //
-// At a replica, a [Queue] holds the reads that wait, and [Turns] divides the executor's time among them. At a client, a
-// [Reader] decides which answers are accepted. They have no goroutines, clock or I/O, so the replica, package client and the
+// At a replica, a [Queue] holds the reads that wait, and [Turns] divides the executor's time among them. [Views]
+// takes the place of both if queries run beside execution. At a client, a [Reader] decides which answers are accepted. A
+// [Barrier] lets a member read for itself. They have no goroutines, clock or I/O, so the replica, package client and the
 // simulator all run the same code. None is safe for concurrent use.
 //
 // # Why the simple ways fail
@@ -23,8 +24,9 @@
 // caused it and could repeat it.
 //
 // If less than a weak quorum responds to a first round in time, the query or the cluster is slow. Faulty members cannot feign
-// that by withholding answers. The client then orders reads at once only until a quorum answers one probe. The next read is a
-// probe, and the distance between probes doubles up to 16 reads.
+// that by withholding answers, and ordering would only run the query again. So the client retransmits the READ, and replicas
+// ignore the copies of one that they are answering. When a round ends without their answers, the client withdraws its READ
+// from the remaining members, so that they stop working on it (Q8).
 //
 // # Long answers (Q6, hashes.go)
 //

@@ -190,16 +190,22 @@ func TestSparesRestUnderLoad(t *testing.T) {
 	require.Equal(t, []clock.Duration{3 * hop}, l.read(t, 10))
 }
 
-// If nobody responds, the spares do not delay the ordering of a read by another timeout (spec Q3, Q6).
-func TestStalledReadWaitsForNoSpares(t *testing.T) {
+// If nobody responds, the spares are asked with the first retransmission (spec Q3, Q6).
+func TestStalledReadAsksSpares(t *testing.T) {
 	l := newLibrary(t, 4, 25_000)
 	l.read(t, 3)
 	x := l.submit(Read{})
-
 	l.Output(l.now)
-	l.Output(l.now.Add(timeout))
 
-	require.Equal(t, Order, x.Outcome())
+	asked := make([]bool, 4)
+	for _, p := range l.Output(l.now.Add(timeout)).Send {
+		for i := range asked {
+			asked[i] = asked[i] || p.To[i]
+		}
+	}
+
+	require.NotContains(t, asked, false)
+	require.Equal(t, Open, x.Outcome())
 }
 
 // A round that fails costs the sender its place only if it alone was asked for a body that is still missing (spec Q6).

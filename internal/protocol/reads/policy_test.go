@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // reads makes some reads in turn, whose rounds get the given answers. It returns how many were ordered, and how many
@@ -33,30 +36,112 @@ func newOrderingFixture(t *testing.T) *fixture {
 	return f
 }
 
-// A series of slow reads costs one timeout and few probes, and the cheap reads after it are soon unordered again. A
-// faulty member that answers at once changes nothing (spec Q3).
-func TestSlowReadsDoNotSpoilFastOnes(t *testing.T) {
-	for _, inTime := range []string{"    ", "x   "} {
-		f := newOrderingFixture(t)
-		for _, slow := range []int{1, 6, 1000, 2, 1} {
-			before := f.Stats().Messages
-			_, waited := f.reads(slow, inTime)
-			require.Equal(t, 1, waited)
-			require.LessOrEqual(t, int(f.Stats().Messages-before), 5+slow/probeEvery)
+// beginProbe submits reads that are ordered at once, until one of them is also a probe.
+func (f *fixture) beginProbe(t *testing.T) {
+	for !f.policy.probing {
+		require.Equal(t, Order, f.submit(Read{}).Outcome())
+	}
+}
 
-			ordered, _ := f.reads(200, "aaaa")
-			require.LessOrEqual(t, ordered, min(slow, probeEvery), "after %d slow reads", slow)
+// await lets time pass, during which the Reader may only retransmit a message.
+func (f *fixture) await(t *testing.T, m *message.Read, d clock.Duration) {
+	end := f.now.Add(d)
+	for out := f.Output(f.now); ; out = f.Output(f.now) {
+		for _, p := range out.Send {
+			require.Equal(t, m.ID, p.Read.ID)
+			require.Equal(t, m.Queries, p.Read.Queries)
+		}
+		require.False(t, out.Next.IsZero(), "the read has ended")
+		if out.Next.After(end) {
+			break
+		}
+		f.now = out.Next
+	}
+	f.now = end
+}
+
+// A slow read is only retransmitted, and the reads after it are not ordered either. A faulty member that answers or abstains at
+// once changes nothing, and neither do members that need up to another timeout (spec Q3).
+func TestSlowReadIsNotOrdered(t *testing.T) {
+	for _, faulty := range [][]string{nil, {}, {"x"}} {
+		for _, took := range []clock.Duration{timeout - 1, timeout + 1, 8 * clock.Second} {
+			f := newOrderingFixture(t)
+			x := f.submit(Read{})
+			m := f.next()
+			if faulty != nil {
+				f.say(0, m, 0, faulty...)
+			}
+
+			f.await(t, m, took)
+			f.round(m, " aa ")
+			f.await(t, m, min(took, 4*clock.Second)-1)
+			f.round(m, "   a")
+
+			require.Equal(t, Answered, x.Outcome())
+			ordered, _ := f.reads(20, "aaaa")
+			require.Zero(t, ordered)
 		}
 	}
 }
 
-// A slow query whose probe only the faster members answer in time is still a slow query (spec Q3).
-func TestUnevenlySlowProbe(t *testing.T) {
+// A faulty member cannot stall a slow read. If it withholds an answer that the quorum needs, the query is ordered after another
+// timeout. If the answers differ, it is ordered without a second round. Either way the others are told to stop (spec Q3, Q8).
+func TestSlowReadThatFailsIsOrdered(t *testing.T) {
+	const took = 8 * clock.Second
+	for _, letters := range []string{" aa ", " aab"} {
+		f := newOrderingFixture(t)
+		x := f.submit(Read{})
+		m := f.next()
+		began := f.now
+		f.await(t, m, took)
+
+		f.round(m, letters)
+
+		require.Nil(t, f.next())
+		require.Equal(t, Order, x.Outcome())
+		require.LessOrEqual(t, f.now.Sub(began), took+4*clock.Second)
+		require.Equal(t, []uint64{m.ID}, f.withdrawn)
+	}
+}
+
+// A quick read costs no withdrawal, although one member has not answered.
+func TestQuickReadIsNotWithdrawn(t *testing.T) {
 	f := newOrderingFixture(t)
-	f.reads(1, "    ")
-	f.reads(5, "aa  ")
-	ordered, _ := f.reads(200, "aaaa")
-	require.LessOrEqual(t, ordered, 6)
+
+	f.reads(3, "aaa ")
+
+	require.Empty(t, f.withdrawn)
+}
+
+// A probe has no caller who could give up an endless query, so it is withdrawn after one timeout (spec Q3).
+func TestSlowProbeIsWithdrawn(t *testing.T) {
+	f := newOrderingFixture(t)
+	f.reads(1, "aa  ")
+	f.beginProbe(t)
+	m := f.next()
+
+	require.Nil(t, f.next())
+
+	require.Contains(t, f.withdrawn, m.ID)
+	require.False(t, f.policy.probing)
+}
+
+// The ordered round of a slow certified read lasts long enough for its query (spec Q7).
+func TestOrderedRoundAwaitsSlowQuery(t *testing.T) {
+	const took = 20 * clock.Second
+	f := newOrderingFixture(t)
+	f.submit(Read{Certification: new(Certification)})
+	m := f.next()
+	f.await(t, m, took)
+	for member := range 4 {
+		a := &message.Answers{ID: m.ID, Ordered: true, List: [][]byte{{0, byte(member)}}, Sigs: make([][message.SignatureSize]byte, 1)}
+		f.Hear(member, a, f.now)
+	}
+
+	out := f.Output(f.now)
+
+	require.Len(t, out.Order, 1)
+	require.Greater(t, out.Next.Sub(f.now), took)
 }
 
 // A faulty member helps every probe, and lets every other read time out. It withholds an answer that the quorum needs,
@@ -64,7 +149,6 @@ func TestUnevenlySlowProbe(t *testing.T) {
 func TestFaultyMemberCausesFewTimeouts(t *testing.T) {
 	for _, rounds := range [][]string{{"aa  "}, {"aabx", "    "}} {
 		f, timeouts := newOrderingFixture(t), 0
-		f.reads(1, "    ")
 		for range 1000 {
 			f.now = f.now.Add(probePause)
 			if f.policy.ordering {

@@ -169,3 +169,22 @@ func TestQuestionAboutHashesIsNotQueued(t *testing.T) {
 
 	require.Equal(t, []uint64{2}, drain(&q))
 }
+
+// A withdrawal removes the ready and the waiting copies of its READ, and nobody else's. The queue then forgets their client
+// (spec Q8).
+func TestWithdrawal(t *testing.T) {
+	var q Queue
+	q.Add(key(0), &message.Read{ID: 1})
+	q.Add(key(1), &message.Read{ID: 1})
+	q.SetPoint(Point{Seq: 5, Tip: 5})
+	q.Add(key(0), &message.Read{ID: 1})
+
+	require.False(t, q.Add(key(0), &message.Read{ID: 1, Hashes: true}))
+	require.False(t, q.Add(key(1), &message.Read{ID: 1, Hashes: true, Stale: true}), "that names a request")
+	q.Executed(5)
+
+	require.Equal(t, key(1), q.Next().Client)
+	require.Nil(t, q.Next())
+	require.Empty(t, q.clients)
+	require.Zero(t, q.bytes+q.readyBytes)
+}

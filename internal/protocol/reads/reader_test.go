@@ -18,6 +18,8 @@ type fixture struct {
 	now    clock.Instant
 	orders bool // what the members say in their answers
 	ended  int
+
+	withdrawn []uint64 // the IDs of the withdrawals that next has passed over
 }
 
 func membersOf(t *testing.T, epoch message.Epoch, powers ...uint64) *message.Members {
@@ -44,12 +46,15 @@ func (f *fixture) submit(x Read) *Read {
 	return &x
 }
 
-// next lets time pass until the Reader sends a message, and returns that.
+// next lets time pass until the Reader sends a message with queries, and returns that.
 func (f *fixture) next() *message.Read {
 	for {
 		out := f.Output(f.now)
-		if len(out.Send) > 0 {
-			return out.Send[0].Read
+		for _, p := range out.Send {
+			if !IsWithdrawal(p.Read) {
+				return p.Read
+			}
+			f.withdrawn = append(f.withdrawn, p.Read.ID)
 		}
 		if out.Next.IsZero() {
 			return nil
@@ -142,8 +147,8 @@ func TestSecondRound(t *testing.T) {
 	require.Equal(t, "\x00new", string(x.Answer()))
 }
 
-// A query is ordered after two rounds or one timeout, and only if a weak quorum accepts that. The equivalent operation
-// comes second, and a stale read is never ordered (spec Q3, Q5).
+// A query is ordered after two rounds, or after a timeout that a faulty member may have caused, and only if a weak quorum
+// accepts that. The equivalent operation comes second, and a stale read is never ordered (spec Q3, Q5).
 func TestFallback(t *testing.T) {
 	for _, c := range []struct {
 		orders, operations, stale bool
@@ -153,7 +158,8 @@ func TestFallback(t *testing.T) {
 		{true, true, false, []string{"abcd", "efgh"}, Order},
 		{true, false, false, []string{"aa  "}, Order},
 		{true, false, false, []string{"a   "}, Open},
-		{false, true, false, []string{"    "}, Operation},
+		{false, true, false, []string{"aa  "}, Operation},
+		{false, true, false, []string{"    "}, Open},
 		{false, false, false, []string{"abcd", "efgh", "ijkl"}, Open},
 		{true, true, true, []string{"abcd", "efgh", "    "}, Open},
 	} {
@@ -286,7 +292,8 @@ func TestReaderWithoutAnswers(t *testing.T) {
 	for _, x := range list {
 		f.Cancel(x)
 	}
-	require.Zero(t, f.Output(f.now))
+	require.Nil(t, f.next())
+	require.Len(t, f.withdrawn, batchesMax+1)
 	require.Equal(t, 1101, f.ended)
 }
 
@@ -321,7 +328,7 @@ func TestPolicy(t *testing.T) {
 	_, ordered = run(10, 0, "aaaa")
 	require.Zero(t, ordered)
 
-	run(1, 0, "    ") // one timeout is enough
+	run(1, 0, "aa  ") // one timeout is enough
 	require.Equal(t, Order, f.submit(Read{}).Outcome())
 }
 
@@ -444,7 +451,7 @@ func TestReadThatCannotBeOrderedIsAttempted(t *testing.T) {
 		"new members": {false, func(f *fixture) { f.SetMembers(membersOf(t, 2, 1, 1, 1, 1)) }},
 	} {
 		f := newOrderingFixture(t)
-		f.reads(1, "    ")
+		f.reads(1, "aa  ")
 		require.True(t, f.policy.ordering, name)
 		tc.change(f)
 		before := f.ended
@@ -470,14 +477,17 @@ func TestCancelKeepsOutcome(t *testing.T) {
 	require.Equal(t, 1, f.ended)
 }
 
-// A message whose reads are all canceled is not sent again, even if its timeout has passed.
+// A message whose reads are all canceled is only withdrawn, even if its timeout has passed (spec Q8).
 func TestCanceledMessageDoesNotTimeOut(t *testing.T) {
 	f := newFixture(t, 1, 1, 1, 1)
 	x := f.submit(Read{})
-	f.next()
+	m := f.next()
+	f.round(m, " a  ")
 
 	f.Cancel(x)
 
+	withdrawal := Parcel{&message.Read{Epoch: 1, ID: m.ID, Hashes: true}, []bool{true, false, true, true}}
+	require.Equal(t, Output{Send: []Parcel{withdrawal}}, f.Output(f.now.Add(timeout)))
 	require.Zero(t, f.Output(f.now.Add(timeout)))
 }
 
@@ -507,8 +517,8 @@ func TestSilenceFetchesEpoch(t *testing.T) {
 // Nobody cancels a probe, so it ends after two rounds, even if reads can no longer be ordered (spec Q3).
 func TestProbeEndsWhileOrderingIsSuspended(t *testing.T) {
 	f := newOrderingFixture(t)
-	f.reads(1, "    ")
-	require.Equal(t, Order, f.submit(Read{}).Outcome())
+	f.reads(1, "aa  ")
+	f.beginProbe(t)
 	before := f.ended
 
 	f.SuspendOrdering(f.now.Add(60 * clock.Second))

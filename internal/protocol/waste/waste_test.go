@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -335,4 +336,26 @@ func TestUsefulWorkAllocatesNothing(t *testing.T) {
 		f.OnDecided(f.now, decided)
 		f.observe(Standing{})
 	}))
+}
+
+// A member that asks for read points, or answers, as fast as a correct one may is never charged. One that floods is (spec Q9).
+func TestReadPointsHaveAnAllowance(t *testing.T) {
+	for _, m := range []message.Message{new(message.FetchPoint), new(message.ReadPoint)} {
+		f := newFixture(t)
+		frame := f.valid(m, 0)
+		for range reads.RoundBurst/reads.RoundPause + 1 {
+			f.OnFrame(f.now, backup, frame)
+		}
+		for range 100_000 {
+			f.pass(reads.RoundPause)
+			f.OnFrame(f.now, backup, frame)
+		}
+		require.Zero(t, f.current().account(backup).refilled.Sub(clock.At(1)), "no credit was spent")
+
+		frames := 0
+		for f.OnFrame(f.now, backup, frame) == 0 {
+			frames++
+			require.Less(t, frames, 200_000)
+		}
+	}
 }

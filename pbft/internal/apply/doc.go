@@ -4,7 +4,8 @@
 // the engine that feeds it.
 //
 // An Executor owns one goroutine, from Start on. That is the only one that calls the application, except that package
-// boot drives the Executor from its own before. With an external signer, a second one signs certified reads.
+// boot drives the Executor from its own before. With an external signer, a second one signs certified reads. An
+// application with views gets the further goroutines that are described below.
 //
 // # The time of each request (meter.go)
 //
@@ -29,6 +30,12 @@
 // next block. A query cannot be interrupted, so one that overruns the credit leaves a debt, which the next blocks pay off.
 // While nothing else waits, reads need no credit. Package reads decides whose turn it is.
 //
+// # Reads beside blocks (views.go, jobs.go)
+//
+// If the application is a pbft.Viewer, the executor only opens views, and closes those that are idle before a block (spec Q8).
+// Each view that may be open has a reader goroutine, which runs the jobs that reads.Views gives it. While any job runs, a
+// reviewer goroutine cancels the contexts of those that must end. WATCHes and certified reads of events stay with the executor.
+//
 // # Signing certified reads (attester.go)
 //
 // A key in memory signs on the executor's goroutine, so that the time counts towards the client's share of reads. An external
@@ -42,7 +49,7 @@
 // # Invariants
 //
 //   - Measured times may differ between replicas, and decide the result of no operation.
-//   - A query runs between two blocks, and never concurrently with the execution of one.
+//   - A query runs on a view, or else between two blocks. A view has one user at a time, and is closed before Wait returns nil.
 //   - No block waits for the signature of a certified read by an external signer.
 //   - The answers that wait for that signer are bounded for each client and in total. A client repeats a READ whose answer
 //     was dropped.
