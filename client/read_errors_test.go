@@ -60,7 +60,7 @@ func TestUnansweredReadWithoutSession(t *testing.T) {
 		require.NoError(t, err)
 		late := f.dial(0, 1, 2, 3)
 		counted(t)(late.Read(within(t, time.Minute), nil))
-		late.dropping(func(m message.Message) bool { return m.Kind() == message.KindRead })
+		late.loseReads()
 
 		answer, err := late.Read(within(t, time.Second), nil)
 

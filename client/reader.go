@@ -34,7 +34,7 @@ type readGroup struct {
 
 func (c *Client) newReader(members *message.Members) *reads.Reader {
 	return reads.New(reads.Config{
-		Cluster: c.validator.Cluster(), Members: members, Key: c.cfg.Key.Public(), FirstID: rand.Uint64(),
+		Cluster: c.validator.Cluster(), Members: members, Key: c.cfg.Key.Public(), Home: c.cfg.Home, FirstID: rand.Uint64(),
 		QueryBytes: c.queryBytes(), Operations: c.cfg.QueryOperation != nil, Timeout: c.caller.Timeout,
 		Ended: func(x *reads.Read) {
 			g := x.Tag.(*readGroup)

@@ -80,10 +80,21 @@ func counted(t *testing.T) func([]byte, error) uint64 {
 	}
 }
 
+// loseReads loses all READs from now on but the first two. A weak quorum thus responds to the next read, and no quorum does.
+func (p *probe) loseReads() {
+	sent := 0
+	p.dropping(func(m message.Message) bool {
+		if m.Kind() == message.KindRead {
+			sent++
+		}
+		return m.Kind() == message.KindRead && sent > 2
+	})
+}
+
 // orderAtOnce makes a client's next reads ordered, by losing its READs from now on.
 func (p *probe) orderAtOnce(t *testing.T) {
 	counted(t)(p.Read(within(t, time.Minute), nil))
-	p.dropping(func(m message.Message) bool { return m.Kind() == message.KindRead })
+	p.loseReads()
 	counted(t)(p.Read(within(t, time.Minute), nil))
 }
 
@@ -214,11 +225,10 @@ func TestQueryOperation(t *testing.T) {
 		query string
 		want  string
 	}{
-		"reads are ignored": {func(cfg *pbft.Config) { onRead(cfg, func() bool { return false }) }, "", "too few replicas have answered"},
-		"no Query method":   {func(cfg *pbft.Config) { cfg.Application = new(counter) }, "", client.ErrNoQuery.Error()},
-		"level 0":           {func(cfg *pbft.Config) { cfg.Genesis.Level = 0; leveltest.Hold(cfg) }, "who", "too few replicas have given the same answer"},
-		"UnorderedQuerier":  {func(cfg *pbft.Config) { cfg.Application = &unorderedOracle{oracle{id: cfg.Self}} }, "who", "too few replicas have given the same answer"},
-		"too long":          {func(*pbft.Config) {}, fmt.Sprint(reads.AnswerMax + 1), client.ErrAnswerTooLong.Error()},
+		"no Query method":  {func(cfg *pbft.Config) { cfg.Application = new(counter) }, "", client.ErrNoQuery.Error()},
+		"level 0":          {func(cfg *pbft.Config) { cfg.Genesis.Level = 0; leveltest.Hold(cfg) }, "who", "too few replicas have given the same answer"},
+		"UnorderedQuerier": {func(cfg *pbft.Config) { cfg.Application = &unorderedOracle{oracle{id: cfg.Self}} }, "who", "too few replicas have given the same answer"},
+		"too long":         {func(*pbft.Config) {}, fmt.Sprint(reads.AnswerMax + 1), client.ErrAnswerTooLong.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withOracles(t, func(f *fleet, cfg *pbft.Config) { c.tune(cfg); f.genesis = cfg.Genesis }, func(t *testing.T, f *fleet) {
@@ -236,6 +246,19 @@ func TestQueryOperation(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Silence looks like a slow query, which an operation would only run again. The error names that cause (spec Q3).
+func TestSilenceIsNotOrdered(t *testing.T) {
+	withOracles(t, func(_ *fleet, cfg *pbft.Config) { onRead(cfg, func() bool { return false }) }, func(t *testing.T, f *fleet) {
+		cl := f.dialWith(func(cfg *client.Config) { cfg.QueryOperation = func([]byte) []byte { return []byte("get") } }, 0, 1, 2, 3)
+
+		_, err := cl.Read(within(t, 2*time.Second), nil)
+
+		require.ErrorContains(t, err, "too few replicas have answered: the query may be slow")
+		require.Zero(t, cl.count(message.KindRequests))
+		require.Less(t, cl.Status().Reads.Messages, uint64(20))
+	})
 }
 
 // If Query is not deterministic, the error shows the answers, and the other queries of the request succeed (spec Q3).
@@ -337,7 +360,7 @@ func TestReadsWhileMembersChange(t *testing.T) {
 	})
 }
 
-// A read ends with its context or its client. A canceled one is not sent again.
+// A read ends with its context or its client. A canceled one is withdrawn, and not sent again.
 func TestReadEnds(t *testing.T) {
 	withOracles(t, nil, func(t *testing.T, f *fleet) {
 		cl := f.admin
@@ -349,7 +372,7 @@ func TestReadEnds(t *testing.T) {
 			require.Equal(t, context.Canceled, err)
 		}
 		time.Sleep(time.Second)
-		require.Equal(t, 4, cl.count(message.KindRead))
+		require.Equal(t, 4+4, cl.count(message.KindRead))
 
 		time.AfterFunc(time.Millisecond, func() { _ = cl.Close() })
 		for range 2 {

@@ -162,11 +162,13 @@ func TestLateAnswerDescribesItsMember(t *testing.T) {
 	c, member := unconnected(t)
 	r := c.reading.reader
 	x := &reads.Read{Tag: &readGroup{open: 1, done: make(chan struct{})}}
+	r.Submit(x, c.clock.Now())
+	for range 2 { // the member abstains from two rounds, and does not say that it accepts ordered queries
+		id := r.Output(c.clock.Now()).Send[0].Read.ID
+		r.Hear(0, &message.Answers{ID: id}, c.clock.Now())
+	}
 
 	c.onAnswers(member.Key, &message.Answers{Ordered: true})
-	r.Submit(x, c.clock.Now())
-	timeout := r.Output(c.clock.Now()).Next
-	r.Output(timeout)
 
 	require.Equal(t, reads.Order, x.Outcome())
 }

@@ -1,11 +1,16 @@
 package pbft_test
 
 import (
+	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
 	"github.com/twothirds-bft/twothirds/storage/memory"
@@ -28,9 +33,7 @@ func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
 		client.ask(0, q)
 		reply := client.ask(3, q)
 		signatures := func(m message.Message) (count int) {
-			frame, err := wire.Append(nil, m)
-			require.NoError(t, err)
-			client.net.Send(c.keys[3].Public(), transport.Frame{Data: frame})
+			client.net.Send(c.keys[3].Public(), encoded(t, m))
 			c.rest()
 			for len(client.signed) > 0 {
 				if _, signed := (<-client.signed).(*message.Result); signed {
@@ -48,6 +51,51 @@ func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
 		require.NoError(t, c.reps[3].Err())
 		require.Zero(t, signatures(&message.Certify{Session: q.Session, Number: q.Number, Request: reply.Request}))
 	})
+}
+
+// Such a voter does not read from its forged state, although that is beyond the read points of the true voters (spec G16, Q9).
+func TestMisledVoterDoesNotRead(t *testing.T) {
+	shortEpochs(t, func(t *testing.T, c *cluster) {
+		keys := c.keys
+		certs := c.retireThreeFounders()
+		root := certs[len(certs)-1].Stable.Seq
+		c.tune = func(cfg *pbft.Config) { cfg.Application = &sleeper{counter: cfg.Application.(*counter)} }
+		c.startAll()
+		for c.reps[3].Status().Stable.Seq <= root {
+			c.submit(0, "forged")
+		}
+		client := newRemote(t, c)
+		for i := range certs {
+			c.rest()
+			client.net.Send(keys[3].Public(), encoded(t, &message.EpochStatus{Epoch: 2, Cert: &certs[i]}))
+		}
+		var answers atomic.Int64
+		for _, key := range keys[4:] {
+			var voter transport.Endpoint
+			answer := func(from transport.Peer, frame []byte) {
+				if m, _ := wire.Decode(frame); m.Kind() == message.KindFetchPoint {
+					answers.Add(1)
+					voter.Send(from, encoded(t, &message.ReadPoint{ID: m.(*message.FetchPoint).ID, Epoch: 2, Seq: root}))
+				}
+			}
+			var err error
+			voter, err = c.net.Join(key.Public(), transport.Config{Members: map[transport.Peer]string{key.Public(): "", keys[3].Public(): ""}, Handler: answer})
+			require.NoError(t, err)
+			defer voter.Close()
+		}
+		c.rest()
+
+		_, err := c.reps[3].Read(within(t, 5*time.Second), nil)
+
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.EqualValues(t, 3, answers.Load())
+	})
+}
+
+func encoded(t *testing.T, m message.Message) transport.Frame {
+	data, err := wire.Append(nil, m)
+	assert.NoError(t, err)
+	return transport.Frame{Data: data}
 }
 
 // retireThreeFounders has replicas 0 to 2 give their votes to new members, while replica 3 is down. It returns the certificates, and

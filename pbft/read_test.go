@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/twothirds-bft/twothirds/internal/base/measure"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/transport"
@@ -28,8 +27,8 @@ func filterFrames(ignore func(at message.ReplicaID, kind message.Kind) bool) fun
 	}
 }
 
-// A member's reads add no block and run only there, although another member is down. They pause no link, however fast they
-// come (spec Q9).
+// A member's reads add no block and run only there, although another member is down. They outlast the burst of their
+// allowance (spec Q9).
 func TestReadStaysLocal(t *testing.T) {
 	withViews(t, 4, nil, func(t *testing.T, c *cluster, apps []*viewer) {
 		c.submit(0, "abc")
@@ -47,7 +46,6 @@ func TestReadStaysLocal(t *testing.T) {
 		require.Equal(t, before, c.reps[1].Status().Executed)
 		require.EqualValues(t, reads, apps[1].calls.Load())
 		require.Zero(t, apps[0].calls.Load()+apps[2].calls.Load())
-		require.Zero(t, measure.OfReplica(c.reps[2]).MemberWaste(1).Load())
 		_, err := c.reps[1].Read(t.Context(), []byte("wrong"))
 		require.ErrorIs(t, err, pbft.ErrQuery)
 	})

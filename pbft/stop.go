@@ -40,8 +40,14 @@ func (r *Replica) cleanUp() {
 	if err := r.exec.Wait(limit); err != nil {
 		r.closeErr = errors.Join(err, r.closeErr)
 		log.Error("the replica stopped without waiting for the application", "err", r.closeErr)
-	} else if !sound {
+		return
+	}
+	if !sound {
 		r.closeErr = errors.Join(r.closeErr, r.exec.DiscardUnproven(limit))
+	}
+	if err := r.exec.WaitForViews(limit); err != nil {
+		r.closeErr = errors.Join(err, r.closeErr)
+		log.Error("the replica stopped without waiting for a query", "err", r.closeErr)
 	}
 }
 

@@ -262,6 +262,27 @@ func TestCallerWhoLeavesInterruptsItsQuery(t *testing.T) {
 	}
 }
 
+// An ordered query is also interrupted if its caller has left before its block (spec Q8).
+func TestEarlyWithdrawalIsRepeated(t *testing.T) {
+	var paused atomic.Bool
+	withViews(t, 4, filterFrames(func(_ message.ReplicaID, kind message.Kind) bool {
+		return paused.Load() && kind == message.KindRequests
+	}), func(t *testing.T, c *cluster, apps []*viewer) {
+		cl := c.orderingClient()
+		c.rest()
+		before := apps[3].calls.Load()
+		paused.Store(true)
+		_, err := cl.Read(within(t, time.Millisecond), []byte("20s"))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		paused.Store(false)
+
+		later(2 * time.Second)
+
+		require.EqualValues(t, 1, apps[3].calls.Load()-before)
+		require.Zero(t, apps[3].running.Load())
+	})
+}
+
 // What a query returns after its timeout depends on time, so no client gets it. The own process learns why (spec Q8).
 func TestTimeoutIsNoAnswer(t *testing.T) {
 	withViews(t, 4, func(cfg *pbft.Config) { cfg.QueryTimeout = time.Second }, func(t *testing.T, c *cluster, _ []*viewer) {
@@ -356,6 +377,7 @@ func TestFailuresOfViews(t *testing.T) {
 				require.NotErrorIs(t, refused, pbft.ErrQuery)
 				require.ErrorIs(t, r.Close(), pbft.ErrApplication)
 				require.ErrorContains(t, r.Err(), tc.stops)
+				require.Zero(t, app.open.Load())
 			})
 		})
 	}

@@ -80,7 +80,7 @@ func TestNothingUnverifiedLeaves(t *testing.T) {
 	for _, m := range messages {
 		v, err := foreign.validator.Verify(memberID(0), m)
 		switch m.(type) {
-		case *Status, *Fetch, *FetchView, *Requests, *FetchState, *State, *FetchEpoch, *EpochStatus: // not bound to an epoch
+		case *Status, *Fetch, *FetchView, *Requests, *FetchState, *State, *FetchEpoch, *EpochStatus, *FetchPoint, *ReadPoint: // not bound to an epoch
 			require.NoError(t, err)
 		case *Hello:
 			require.Equal(t, &Hello{Cluster: w.cluster}, v.Message(), "votes of another epoch are removed (spec G10)")

@@ -137,6 +137,9 @@ func (b *Barrier) Ordered(round uint64, executed bool, now clock.Instant) {
 type Standing struct {
 	Point    Point
 	Executed message.Seq
+	// Reached says that the executed state has reached the epoch of the members. Otherwise retired keys may have forged it, and its
+	// number means nothing (spec G16).
+	Reached  bool
 	MayOrder bool // the feature level allows requests of queries
 }
 
@@ -154,8 +157,9 @@ type BarrierOutput struct {
 func (b *Barrier) Output(now clock.Instant, s Standing) (out BarrierOutput) {
 	for b.callers > 0 || b.begin(now, &out) {
 		b.Hear(b.self, s.Point.Answer(b.round))
-		if !b.passes(s.Executed) {
+		if !s.Reached || !b.passes(s.Executed) {
 			out.Round = b.round
+			out.wakeAt(now.Add(barrierPatience)) // the driver need not report each change of the Standing
 			b.ask(now, s.Executed, &out)
 			b.order(now, s.MayOrder, &out)
 			break
@@ -232,7 +236,7 @@ func (b *Barrier) order(now clock.Instant, allowed bool, out *BarrierOutput) {
 		due = due.Add(barrierPatience)
 	}
 	switch {
-	case b.ordering || !allowed:
+	case b.ordering || !allowed || b.ordered == b.round:
 	case now.Before(due):
 		out.wakeAt(due)
 	case now.Before(b.retry):

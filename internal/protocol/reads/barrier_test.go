@@ -20,7 +20,7 @@ type member struct {
 func newMember(t *testing.T, powers ...uint64) *member {
 	return &member{
 		Barrier:  NewBarrier(key(1), membersOf(t, 1, powers...), 0),
-		Standing: Standing{Point: Point{Epoch: 1, Seq: 5}, Executed: 5, MayOrder: true},
+		Standing: Standing{Point: Point{Epoch: 1, Seq: 5}, Executed: 5, Reached: true, MayOrder: true},
 		now:      clock.At(int64(clock.Second)),
 	}
 }
@@ -75,6 +75,21 @@ func TestBarrierOfALearner(t *testing.T) {
 	require.Zero(t, m.output().Passed)
 
 	m.tell(3, round, 5)
+
+	require.Equal(t, round, m.output().Passed)
+}
+
+// Neither points nor an ordered request count while the state may have been forged in an earlier epoch. The round looks again
+// without an input (spec G16, Q9).
+func TestBarrierAwaitsItsEpoch(t *testing.T) {
+	m := newMember(t, 1)
+	m.Reached = false
+	round := m.begin()
+	m.Ordered(round, true, m.now)
+	out := m.output()
+	require.Equal(t, BarrierOutput{Round: round, Next: m.now.Add(barrierPatience)}, out)
+
+	m.Reached = true
 
 	require.Equal(t, round, m.output().Passed)
 }

@@ -104,6 +104,53 @@ func TestSlowReadThatFailsIsOrdered(t *testing.T) {
 	}
 }
 
+// A client that reaches only its home orders the query, because that member's result suffices (spec Q3, H5).
+func TestReadThroughTheHomeAlone(t *testing.T) {
+	for letters, want := range map[string]Outcome{"a   ": Order, " a  ": Open} {
+		f := newOrderingFixture(t)
+		f.cfg.Home = key(1)
+		x := f.submit(Read{})
+
+		f.round(f.next(), letters)
+		f.next()
+
+		require.Equal(t, want, x.Outcome())
+	}
+}
+
+// Slow reads do not keep a client's further reads from being sent, up to a limit (spec Q3, D1).
+func TestSlowReadsLeaveSpace(t *testing.T) {
+	f := newOrderingFixture(t)
+	sent := map[uint64]bool{}
+	for range 100 {
+		f.submit(Read{})
+		for range 2 {
+			for _, p := range f.Output(f.now).Send {
+				sent[p.Read.ID] = true
+			}
+			f.now = f.now.Add(timeout)
+		}
+	}
+
+	require.Len(t, sent, batchesMax+slowBatchesMax)
+}
+
+// If one caller of a slow READ leaves, that READ is withdrawn, and the others go on without its query (spec Q8).
+func TestOthersGoOnWithoutACanceledRead(t *testing.T) {
+	f := newOrderingFixture(t)
+	slow := f.submit(Read{Query: []byte("slow")})
+	short := f.submit(Read{Query: []byte("short")})
+	first := f.next()
+
+	f.Cancel(slow)
+	m := f.next()
+	f.round(m, "aaa ")
+
+	require.Equal(t, []uint64{first.ID}, f.withdrawn)
+	require.Equal(t, [][]byte{[]byte("short")}, m.Queries)
+	require.Equal(t, Answered, short.Outcome())
+}
+
 // A quick read costs no withdrawal, although one member has not answered.
 func TestQuickReadIsNotWithdrawn(t *testing.T) {
 	f := newOrderingFixture(t)

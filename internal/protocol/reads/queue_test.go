@@ -80,6 +80,9 @@ func TestQueueIsBounded(t *testing.T) {
 		q.Add(key(i), &message.Read{Stale: true, Queries: long})
 	}
 	require.InDelta(t, 2*queueBytes, q.readyBytes, 1<<20)
+
+	require.False(t, q.Add(key(1000), &message.Read{Stale: true}), "a client that is kept out learns so, and can order its query")
+	require.True(t, q.Add(key(0), &message.Read{Stale: true}))
 }
 
 // Under random inputs, a read is released exactly when the replica has executed a read point and a tip that it has had

@@ -103,6 +103,11 @@ func (x *Read) endRound() {
 	x.rounds++
 }
 
+func (x *Read) forgetAnswers() {
+	x.heard = nil
+	x.inline = [len(x.inline)]heard{}
+}
+
 // dropBodies also copies the other answers, which would keep their whole frames in memory.
 func (x *Read) dropBodies() {
 	kept := slices.Clone(x.heard)

@@ -13,6 +13,8 @@ type Config struct {
 	Cluster message.Digest
 	Members *message.Members
 	Key     message.PublicKey // of the client
+	// Home is the member whose result of an ordered query suffices (spec H5), or zero.
+	Home message.PublicKey
 	// FirstID is the ID of the first message, and later ones count up. It must be random, or differ otherwise from the
 	// IDs that the client's key has used before (see message.Read).
 	FirstID uint64
@@ -80,8 +82,12 @@ type lane struct {
 	canceled int      // reads in queue that have ended, or more
 }
 
-// batchesMax is how many batches of a lane may be in flight. Further reads wait, and then share a message.
-const batchesMax = 8
+// batchesMax is how many batches of a lane may be in flight. Further reads wait, and then share a message. Up to
+// slowBatchesMax that seem to have a slow query do not count.
+const (
+	batchesMax     = 8
+	slowBatchesMax = 16
+)
 
 // A read that waits for another round behind queueShort others keeps only the hashes of long answers. Otherwise the
 // memory for long answers that differ would grow with the number of reads.
@@ -179,7 +185,8 @@ func (*Reader) Obstacle(list []Read) Obstacle {
 }
 
 func (r *Reader) end(x *Read, how Outcome) {
-	x.outcome, x.heard, x.inline = how, nil, [len(x.inline)]heard{}
+	x.outcome = how
+	x.forgetAnswers()
 	if x.batch != nil {
 		x.batch.open--
 	}
@@ -245,7 +252,7 @@ func (r *Reader) Hear(member int, m *message.Answers, now clock.Instant) {
 	if b == nil {
 		return
 	}
-	b.responded(member, len(m.List), now)
+	b.responded(member, len(m.List), r.members.At(member).Key == r.cfg.Home, now)
 	if b.sparing {
 		r.timeSpares(b, b.trust.weight[member], now)
 	}

@@ -14,7 +14,7 @@ const (
 	ReviewPause = 20 * clock.Millisecond
 	// shortTime is how long any job may keep a view.
 	shortTime = 100 * clock.Millisecond
-	// lightWork is the most recent time on views that makes a client light.
+	// lightWork is the most that a light client has recently spent in jobs of over turnMax.
 	lightWork share.Work = 1000
 )
 
@@ -23,6 +23,8 @@ type ViewsConfig struct {
 	Limit   int               // of the views for READs, and separately for ordered queries; at least 2
 	Timeout clock.Duration    // of a job
 	Own     message.PublicKey // the key of this replica
+	// Connected reports whether an answer can reach a client.
+	Connected func(message.PublicKey) bool
 	// Interrupt must make the running job of a view end soon. It must not call the Views.
 	Interrupt func(*View)
 }
@@ -42,15 +44,17 @@ type ViewsConfig struct {
 //
 // # Whose turn it is
 //
-// Clients take turns. Every second turn goes to this replica's own process or else to a light client, which is one whose jobs
-// have lately taken less than a millisecond. Light clients also come first among the ordered queries of a block, and the last view
-// for those is only theirs. An ordered query cannot wait for a later view, so it is skipped instead, and its client reads again.
+// Clients take turns. Every second turn goes to this replica's own process or else to a light client, which is one that has
+// had no job of over 16 ms in the last few seconds. The ordered queries of a block run in the order of their clients' recent time,
+// and the last view for them is only for light clients. An ordered query cannot wait for a later view, so it is skipped instead, and its client reads again.
 type Views struct {
 	cfg   ViewsConfig
 	queue Queue // READs that have not run
 	slow  Queue // READs that wait to become long
-	spent share.Accounts[message.PublicKey]
-	favor bool // the next turn is for the own process or a light client
+	favor bool  // the next turn is for the own process or a light client
+	wary  bool  // the last job took so long that it pays to check whether the next one's client has left
+
+	spent, heavy share.Accounts[message.PublicKey] // the time of all jobs, and of those over turnMax
 
 	open    [2]int  // views for READs, and for ordered queries
 	busy    []*View // that have a job, in the order in which those began
@@ -140,6 +144,22 @@ func (s *Views) Withdraw(client message.PublicKey, id uint64, request bool, now 
 	if v := s.running(client, id, request); v != nil {
 		s.interrupt(v, CallerLeft, now)
 	}
+	withdrawn := func(j *Job) bool { return j.is(client, id, request) }
+	s.ordered = s.skip(s.ordered, withdrawn)
+	for _, v := range s.busy {
+		v.waiting = s.skip(v.waiting, withdrawn)
+	}
+}
+
+// skip moves the ordered jobs that match from a list to the skipped ones.
+func (s *Views) skip(list []*Job, match func(*Job) bool) []*Job {
+	return slices.DeleteFunc(list, func(j *Job) bool {
+		skips := match(j)
+		if skips {
+			s.skipped = append(s.skipped, j)
+		}
+		return skips
+	})
 }
 
 // running returns the view on which a READ or a request runs, or nil.
@@ -201,22 +221,30 @@ func (s *Views) Resume(now clock.Instant) *View {
 	return v
 }
 
-// assign gives a view the READ whose turn it is, and reports whether there is one.
+// assign gives a view the READ whose turn it is, and reports whether there is one. It drops those of clients that have left, or a
+// client could fill the queue by connecting with one key after the other.
 func (s *Views) assign(v *View, now clock.Instant) bool {
-	s.spent.Age(now)
-	long := !s.inBlock && s.seekSlow()
-	from := &s.slow
-	if !long {
-		from = &s.queue
-		s.favorTurn()
+	s.heavy.Age(now)
+	for {
+		p, long := s.next()
+		if p == nil {
+			return false
+		}
+		s.queue.Withdraw(p.Client, p.Read.ID) // its retransmissions
+		if !s.wary && !long || s.cfg.Connected(p.Client) {
+			s.start(v, &Job{Client: p.Client, Read: p.Read, pending: p, long: long}, now)
+			return true
+		}
 	}
-	p := from.Next()
-	if p == nil {
-		return false
+}
+
+// next removes the READ whose turn it is from its queue, or returns nil.
+func (s *Views) next() (p *Pending, long bool) {
+	if !s.inBlock && s.seekSlow() {
+		return s.slow.Next(), true
 	}
-	s.queue.Withdraw(p.Client, p.Read.ID) // its retransmissions
-	s.start(v, &Job{Client: p.Client, Read: p.Read, pending: p, long: long}, now)
-	return true
+	s.favorTurn()
+	return s.queue.Next(), false
 }
 
 func (s *Views) start(v *View, j *Job, now clock.Instant) {
@@ -240,7 +268,7 @@ func (s *Views) favorTurn() {
 	}
 }
 
-func (s *Views) isLight(client message.PublicKey) bool { return s.spent.Of(client) <= lightWork }
+func (s *Views) isLight(client message.PublicKey) bool { return s.heavy.Of(client) <= lightWork }
 
 func (s *Views) mayBeLong(client message.PublicKey, kind int) bool {
 	var all, own int
@@ -268,8 +296,7 @@ func (s *Views) Finish(v *View, answered bool, now clock.Instant) (mustClose boo
 	j := v.Job
 	v.Job = nil
 	s.busy = without(s.busy, v)
-	s.spent.Age(now)
-	s.spent.Add(j.Client, now.Sub(j.began).Microseconds())
+	s.charge(j, now)
 	if v.kind == forOrdered {
 		return !s.assignOrdered(v, now)
 	}
@@ -288,6 +315,17 @@ func (s *Views) Finish(v *View, answered bool, now clock.Instant) (mustClose boo
 	return false
 }
 
+func (s *Views) charge(j *Job, now clock.Instant) {
+	took := now.Sub(j.began)
+	s.wary = took > clock.Millisecond
+	s.spent.Age(now)
+	s.spent.Add(j.Client, took.Microseconds())
+	if took > turnMax {
+		s.heavy.Age(now)
+		s.heavy.Add(j.Client, took.Microseconds())
+	}
+}
+
 // postpone puts a READ into the second queue. If that is full, its client asks again.
 func (s *Views) postpone(old *Pending) {
 	p := &Pending{Client: old.Client, Read: old.Read, asker: s.slow.clients[old.Client], size: old.size}
@@ -301,7 +339,7 @@ func (s *Views) Closed(v *View) { s.open[v.kind]-- }
 
 // Review interrupts the jobs that must end, and returns the ordered ones that were skipped. An earlier reply to those would let
 // their clients order them again in a tight loop.
-func (s *Views) Review(now clock.Instant, connected func(message.PublicKey) bool) (skipped []*Job) {
+func (s *Views) Review(now clock.Instant) (skipped []*Job) {
 	for _, v := range s.busy {
 		if now.Sub(v.opened) >= shortTime {
 			s.skipped = append(s.skipped, v.waiting...)
@@ -312,7 +350,7 @@ func (s *Views) Review(now clock.Instant, connected func(message.PublicKey) bool
 		case took >= s.cfg.Timeout:
 			s.interrupt(v, TimedOut, now)
 		case took < shortTime:
-		case !connected(j.Client):
+		case !s.cfg.Connected(j.Client):
 			s.interrupt(v, CallerLeft, now)
 		case j.long || j.Interrupted != NotInterrupted:
 		case s.mayBeLong(j.Client, v.kind) && (v.kind == forOrdered || !s.seekSlow()):
@@ -355,7 +393,7 @@ func (s *Views) Status(now clock.Instant) (open, waiting int, longest clock.Dura
 // Order takes a request of queries in the block that is being executed.
 func (s *Views) Order(j *Job) { s.ordered = append(s.ordered, j) }
 
-// Holds reports whether a request of queries has not had its reply. A copy of it must not be answered as forgotten meanwhile, or
+// Holds reports whether a request of queries runs or waits to run. A copy of it must not be answered as forgotten meanwhile, or
 // its client would begin again, and a slow query would never end.
 func (s *Views) Holds(q *message.Request) bool {
 	same := func(j *Job) bool { return j.is(q.Client, q.Number, true) && j.Request.Session == q.Session }
@@ -365,28 +403,26 @@ func (s *Views) Holds(q *message.Request) bool {
 
 // WantedForOrdered is called after a block, and reports whether the driver must open a view and call OpenOrdered.
 func (s *Views) WantedForOrdered(now clock.Instant) bool {
+	if len(s.ordered) == 0 {
+		return false
+	}
 	s.spent.Age(now)
+	s.heavy.Age(now)
 	slices.SortStableFunc(s.ordered, func(a, b *Job) int { return cmp.Compare(s.spent.Of(a.Client), s.spent.Of(b.Client)) })
 	free := s.cfg.Limit - s.open[forOrdered]
-	s.ordered = slices.DeleteFunc(s.ordered, func(j *Job) bool {
-		skip := free == 0 || free == 1 && !s.isLight(j.Client)
-		if skip {
-			s.skipped = append(s.skipped, j)
-		}
-		return skip
-	})
+	s.ordered = s.skip(s.ordered, func(j *Job) bool { return free == 0 || free == 1 && !s.isLight(j.Client) })
 	return len(s.ordered) > 0
 }
 
-// OpenOrdered takes a new view of the last block, and gives it the first of that block's requests.
-func (s *Views) OpenOrdered(v *View, now clock.Instant) {
+// OpenOrdered is like Open for the requests of the last block.
+func (s *Views) OpenOrdered(v *View, now clock.Instant) bool {
 	v.Seq = s.queue.executed
 	v.kind = forOrdered
 	v.opened = now
 	v.waiting = s.ordered
 	s.ordered = nil
 	s.open[forOrdered]++
-	s.assignOrdered(v, now)
+	return s.assignOrdered(v, now)
 }
 
 func (s *Views) assignOrdered(v *View, now clock.Instant) bool {

@@ -30,7 +30,10 @@ type stage struct {
 
 func newStage() *stage {
 	s := &stage{now: clock.At(int64(clock.Second)), gone: key(1 << 15), starts: map[uint64]int{}}
-	s.Views = NewViews(ViewsConfig{Limit: 4, Timeout: queryTimeout, Own: key(ownKey), Interrupt: func(*View) {}})
+	s.Views = NewViews(ViewsConfig{
+		Limit: 4, Timeout: queryTimeout, Own: key(ownKey),
+		Connected: func(client message.PublicKey) bool { return client != s.gone }, Interrupt: func(*View) {},
+	})
 	return s
 }
 
@@ -54,8 +57,11 @@ func (s *stage) dispatch() {
 	}
 	for s.Wanted() {
 		v := new(View)
-		s.Open(v, s.now)
-		s.starts[idOf(v.Job)]++
+		if s.Open(v, s.now) {
+			s.starts[idOf(v.Job)]++
+		} else {
+			s.Closed(v)
+		}
 	}
 }
 
@@ -79,7 +85,7 @@ func (s *stage) block(clients []int, takes ...clock.Duration) {
 func (s *stage) pass(d clock.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); {
 		s.now = s.now.Add(ReviewPause)
-		for _, j := range s.Review(s.now, func(client message.PublicKey) bool { return client != s.gone }) {
+		for _, j := range s.Review(s.now) {
 			s.skipped = append(s.skipped, idOf(j))
 		}
 		for _, v := range slices.Clone(s.Busy()) {
@@ -204,6 +210,33 @@ func TestInterruptions(t *testing.T) {
 	}
 }
 
+// While jobs are slow, the READs of a client that has left do not begin (spec Q8).
+func TestReadsOfAbsentClientsAreDropped(t *testing.T) {
+	s := newStage()
+	s.gone = key(0)
+	for i := range 30 {
+		s.read(0, endless+clock.Duration(i))
+	}
+
+	s.pass(2 * shortTime)
+
+	require.Len(t, s.starts, 4)
+	_, waiting, _ := s.Status(s.now)
+	require.Zero(t, waiting)
+}
+
+// A request that is withdrawn before its turn does not begin, and gets its reply (spec Q8).
+func TestWithdrawnRequestIsSkipped(t *testing.T) {
+	s := newStage()
+	s.block([]int{1, 2}, 1, endless)
+
+	s.Withdraw(key(2), uint64(endless), true, s.now)
+	s.pass(ReviewPause)
+
+	require.Equal(t, []uint64{uint64(endless)}, s.skipped)
+	require.Zero(t, s.opened())
+}
+
 // Long jobs leave one view to short ones, and those of one client leave half (spec Q8).
 func TestLongJobsLeaveViews(t *testing.T) {
 	for clients, want := range map[int]int{1: 2, 2: 3, 32: 3} {
@@ -283,7 +316,8 @@ func TestOrderedQueriesShareAView(t *testing.T) {
 	require.Equal(t, 1, s.opened())
 }
 
-// Keys that order an endless query in every block hold three views, and get the last one only while they are light (spec Q8).
+// Keys that order an endless query in every block hold three views, and get the last one only while they are light. A client
+// with many short queries stays light (spec Q8).
 func TestLastOrderedViewIsForLightClients(t *testing.T) {
 	s := newStage()
 	for i := range 100 {
@@ -292,6 +326,7 @@ func TestLastOrderedViewIsForLightClients(t *testing.T) {
 		require.LessOrEqual(t, s.opened(), 4)
 	}
 	require.Equal(t, 3, s.opened())
+	s.charge(&Job{Client: key(100), began: s.now.Add(-turnMax)}, s.now)
 
 	s.block([]int{4, 100}, endless, 1)
 	s.pass(ReviewPause)

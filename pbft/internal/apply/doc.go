@@ -49,7 +49,7 @@
 // # Invariants
 //
 //   - Measured times may differ between replicas, and decide the result of no operation.
-//   - A query runs on a view, or else between two blocks. A view has one user at a time, and is closed before Wait returns nil.
+//   - A query runs on a view, or else between two blocks. A view has one user at a time, and is closed before WaitForViews returns nil.
 //   - No block waits for the signature of a certified read by an external signer.
 //   - The answers that wait for that signer are bounded for each client and in total. A client repeats a READ whose answer
 //     was dropped.

@@ -74,8 +74,14 @@ type outcome struct {
 
 // serve runs the jobs of a view until it is idle or closed.
 func (r *reader) serve(v *view) {
-	mustClose := false
+	var mustClose bool
+	defer func() {
+		if mustClose {
+			r.close(v)
+		}
+	}()
 	for j := v.Job; j != nil; {
+		mustClose = true // if the query calls runtime.Goexit
 		answered, own := r.run(v, j)
 		r.update(func() {
 			r.conclude(j, own)
@@ -85,9 +91,6 @@ func (r *reader) serve(v *view) {
 			}
 			j = v.Job // an idle view may belong to another reader as soon as the lock is free
 		})
-	}
-	if mustClose {
-		r.close(v)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
+	"github.com/twothirds-bft/twothirds/pbft/internal/life"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -80,9 +81,11 @@ func (e *Engine) onBarrierTimer() {
 // rounds are quick.
 func (e *Engine) stepBarrierAndUnlock() {
 	b := &e.barrier
-	b.machine.SetMembers(e.Epochs().Members())
+	members := e.Epochs().Members()
+	b.machine.SetMembers(members)
 	out := b.machine.Output(e.Clock.Now(), reads.Standing{
-		Point: e.publishedPoint(), Executed: e.Exec.Executed(), MayOrder: e.executedLevel.Load() >= message.ReadLevel,
+		Point: e.publishedPoint(), Executed: e.Exec.Executed(),
+		Reached: e.Exec.HasReached(members.Epoch()), MayOrder: e.executedLevel.Load() >= message.ReadLevel,
 	})
 	for len(b.waits) > 0 && b.waits[0].round <= out.Passed {
 		close(b.waits[0].passed)
@@ -102,10 +105,20 @@ func (e *Engine) stepBarrierAndUnlock() {
 	}
 }
 
+// orderForBarrier orders the request of a round. A panic of the signer stops the replica.
 func (e *Engine) orderForBarrier(round uint64) {
-	err := e.Local.OrderNothing(e.Context())
+	var failed error
+	order := func() error {
+		failed = e.Local.OrderNothing(e.Context())
+		return nil
+	}
+	life.Guard("sender", order, func(err error) {
+		if err != nil {
+			e.Stop(err)
+		}
+	})
 	if e.Err() == nil {
-		e.updateBarrier(func(m *reads.Barrier) { m.Ordered(round, err == nil, e.Clock.Now()) })
+		e.updateBarrier(func(m *reads.Barrier) { m.Ordered(round, failed == nil, e.Clock.Now()) })
 	}
 }
 
