@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -33,7 +32,7 @@ func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
 		client.ask(0, q)
 		reply := client.ask(3, q)
 		signatures := func(m message.Message) (count int) {
-			client.net.Send(c.keys[3].Public(), encoded(t, m))
+			client.net.Send(c.keys[3].Public(), transport.Frame{Data: encoded(t, m)})
 			c.rest()
 			for len(client.signed) > 0 {
 				if _, signed := (<-client.signed).(*message.Result); signed {
@@ -67,7 +66,7 @@ func TestMisledVoterDoesNotRead(t *testing.T) {
 		client := newRemote(t, c)
 		for i := range certs {
 			c.rest()
-			client.net.Send(keys[3].Public(), encoded(t, &message.EpochStatus{Epoch: 2, Cert: &certs[i]}))
+			client.net.Send(keys[3].Public(), transport.Frame{Data: encoded(t, &message.EpochStatus{Epoch: 2, Cert: &certs[i]})})
 		}
 		var answers atomic.Int64
 		for _, key := range keys[4:] {
@@ -75,7 +74,7 @@ func TestMisledVoterDoesNotRead(t *testing.T) {
 			answer := func(from transport.Peer, frame []byte) {
 				if m, _ := wire.Decode(frame); m.Kind() == message.KindFetchPoint {
 					answers.Add(1)
-					voter.Send(from, encoded(t, &message.ReadPoint{ID: m.(*message.FetchPoint).ID, Epoch: 2, Seq: root}))
+					voter.Send(from, transport.Frame{Data: encoded(t, &message.ReadPoint{ID: m.(*message.FetchPoint).ID, Epoch: 2, Seq: root})})
 				}
 			}
 			var err error
@@ -90,12 +89,6 @@ func TestMisledVoterDoesNotRead(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.EqualValues(t, 3, answers.Load())
 	})
-}
-
-func encoded(t *testing.T, m message.Message) transport.Frame {
-	data, err := wire.Append(nil, m)
-	assert.NoError(t, err)
-	return transport.Frame{Data: data}
 }
 
 // retireThreeFounders has replicas 0 to 2 give their votes to new members, while replica 3 is down. It returns the certificates, and
