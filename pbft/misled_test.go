@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/wire"
@@ -20,7 +21,7 @@ import (
 // by which its last blocks belong to epoch 2. One faulty member could complete its signature to a proof (spec G16).
 func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
 	shortEpochs(t, func(t *testing.T, c *cluster) {
-		certs := c.retireThreeFounders()
+		certs, _ := c.retireThreeFounders()
 		root := certs[len(certs)-1].Stable.Seq
 		c.startAll()
 		client := newRemote(t, c)
@@ -55,8 +56,7 @@ func TestMisledVoterSignsNoResultForALaterEpoch(t *testing.T) {
 // Such a voter does not read from its forged state, although that is beyond the read points of the true voters (spec G16, Q9).
 func TestMisledVoterDoesNotRead(t *testing.T) {
 	shortEpochs(t, func(t *testing.T, c *cluster) {
-		keys := c.keys
-		certs := c.retireThreeFounders()
+		certs, keys := c.retireThreeFounders()
 		root := certs[len(certs)-1].Stable.Seq
 		c.tune = func(cfg *pbft.Config) { cfg.Application = &sleeper{counter: cfg.Application.(*counter)} }
 		c.startAll()
@@ -91,9 +91,9 @@ func TestMisledVoterDoesNotRead(t *testing.T) {
 	})
 }
 
-// retireThreeFounders has replicas 0 to 2 give their votes to new members, while replica 3 is down. It returns the certificates, and
-// leaves the cluster as it was before, with empty logs.
-func (c *cluster) retireThreeFounders() []message.EpochCert {
+// retireThreeFounders has replicas 0 to 2 give their votes to new members, while replica 3 is down. It returns the certificates and
+// all keys, and leaves the cluster as it was before, with empty logs.
+func (c *cluster) retireThreeFounders() ([]message.EpochCert, []*crypto.PrivateKey) {
 	for i := range 3 {
 		c.start(i, true)
 	}
@@ -104,6 +104,7 @@ func (c *cluster) retireThreeFounders() []message.EpochCert {
 		require.NoError(c.t, c.reps[i].Close())
 		c.logs[i] = memory.New()
 	}
+	keys := c.keys
 	c.keys, c.logs, c.apps, c.reps = c.keys[:4], c.logs[:4], c.apps[:4], c.reps[:4]
-	return certs
+	return certs, keys
 }
