@@ -12,7 +12,7 @@ import (
 )
 
 // Node describes one replica, as its node.toml and the genesis and key files named there do. It belongs to the caller.
-// Changing it has no effect on Start and Run, which read the files themselves.
+// Changing it has no effect on Open, Run and Start, which read the files themselves.
 type Node struct {
 	Self    message.ReplicaID         // this replica's id; not known yet if Joining is set
 	Key     *crypto.PrivateKey        // this replica's key, or nil if the file names none; a client needs a different one

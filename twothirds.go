@@ -20,10 +20,11 @@
 //	go tool twothirds testnet --out net
 //
 // creates a node.toml, a key and a log for each of four replicas, and a genesis.toml with the settings that all of them
-// share. [Main] is the whole main function of a replica, [Run] runs one within a larger program, [ReadNode] reads its
-// configuration, and [Dial] creates a client. Call pbft.Start and client.New instead if your program has its own
-// configuration, keys, logs or links. The guides docs/application.md and docs/client.md explain the next steps, and
-// docs/embedding.md shows a replica inside a server of your own.
+// share. [Main] is the whole main function of a replica, and [Dial] creates a client. [Open] starts a replica within
+// a larger program, which submits and reads through the returned [Member]. [ReadNode] reads a replica's configuration.
+// Call pbft.Start and client.New instead if your program has its own configuration, keys, logs or links. The guides
+// docs/application.md and docs/client.md explain the next steps, and docs/embedding.md shows a replica inside a server
+// of your own.
 //
 // # Packages for applications
 //
@@ -71,7 +72,7 @@ import (
 )
 
 // Start starts the replica that a node.toml describes, and serves the routes of package admin at the file's admin
-// address. Most programs should use [Main] or [Run], which also restart the replica after a state transfer.
+// address. Most programs should use [Main] or [Open], which also restart the replica after a state transfer.
 //
 //	replica, err := twothirds.Start("net/replica0/node.toml", pbft.Config{Application: &counter{}})
 //
@@ -110,9 +111,10 @@ func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {
 // does not restore (pbft.ErrStartAgain). It calls configure once before each start, and configure must return a new
 // Application each time. Bootstrap and Learn apply only until a start has succeeded.
 //
-// Run handles no signals and never closes an Application, whereas [Main] does both. If the application holds a
-// database, close the previous instance at the beginning of configure, and the last one after Run has returned. Their
-// replicas have stopped by then. The replica itself closes the instances that Config.Scratch returns.
+// Run handles no signals and never closes an Application. Prefer [Open], which closes each instance, unless you need
+// your own Log or a call after each start. If the application holds a database, close the previous instance at the
+// beginning of configure, and the last one after Run has returned. Their replicas have stopped by then. The replica
+// itself closes the instances that Config.Scratch returns.
 //
 // If a fault such as a failed write stops the replica, and /metrics was scraped in the last two minutes, Run keeps
 // the admin address open so that an alert can name the cause. It returns the error after two more scrapes, after two
@@ -135,10 +137,10 @@ func Run(ctx context.Context, file string, configure func() (pbft.Config, error)
 }
 
 // Reload reads client_keys, client_keys_dir, allow_any_client, backup_keys, max_clients and avoid of a replica's node.toml again, and
-// disconnects the clients that are no longer allowed. The replica must be one of Start, or the newest that Run has
-// passed to running. If Reload fails, the settings stay as they were. The outcome is also logged.
+// disconnects the clients that are no longer allowed. The replica must be one of Start, that of [Member.Replica], or
+// the newest that Run has passed to running. If Reload fails, the settings stay as they were. The outcome is also logged.
 //
-// Start and Run handle no signals. To reload on SIGHUP, as [Main] does:
+// Open, Run and Start handle no signals. To reload on SIGHUP, as [Main] does:
 //
 //	hup := make(chan os.Signal, 1)
 //	signal.Notify(hup, syscall.SIGHUP)
@@ -148,7 +150,7 @@ func Run(ctx context.Context, file string, configure func() (pbft.Config, error)
 func Reload(replica *pbft.Replica) error {
 	n := setup.NodeOf(replica)
 	if n == nil {
-		return errors.New("twothirds: cannot reload: the replica has stopped, or was not started by Start or Run")
+		return errors.New("twothirds: cannot reload: the replica has stopped, or was not started by Open, Run or Start")
 	}
 	return n.Reload()
 }
@@ -208,7 +210,7 @@ func ReadGenesis(file string) (message.Genesis, map[transport.Peer]string, error
 }
 
 // ReadEpochs returns the verified certificates in the epochs.toml beside a genesis.toml, for the field Epochs of a
-// pbft.Config or a client.Config. It returns none if there is no such file. Start, Run and Dial read it themselves.
+// pbft.Config or a client.Config. It returns none if there is no such file. Open, Run, Start and Dial read it themselves.
 func ReadEpochs(genesisFile string) ([]message.EpochCert, error) {
 	cluster, err := setup.ReadCluster(genesisFile)
 	if err != nil {

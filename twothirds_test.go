@@ -149,7 +149,7 @@ func TestReload(t *testing.T) {
 
 	require.NoError(t, os.Remove(file))
 	require.ErrorContains(t, twothirds.Reload(replica), "does not exist")
-	require.ErrorContains(t, twothirds.Reload(nil), "not started by Start or Run")
+	require.ErrorContains(t, twothirds.Reload(nil), "not started by Open, Run or Start")
 }
 
 // The list of avoided members comes from node.toml, and a reload replaces or clears it.

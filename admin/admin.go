@@ -1,6 +1,6 @@
 // Package admin serves the status, the health checks and the metrics of a replica or a client over HTTP.
 //
-// twothirds.Start and twothirds.Run serve these routes at the admin address of node.toml. Use this package if your
+// twothirds.Open, Run and Start serve these routes at the admin address of node.toml. Use this package if your
 // program calls pbft.Start, or has an HTTP server of its own.
 //
 //	/livez         200 unless the replica has stopped or hangs, and otherwise 503

@@ -14,7 +14,7 @@ import (
 
 // This example adds the metrics of a replica to the program's own.
 func Example() {
-	var replica atomic.Pointer[pbft.Replica] // pass replica.Store as the last argument of twothirds.Run
+	var replica atomic.Pointer[pbft.Replica] // after twothirds.Open, use Member.Replica in place of replica.Load
 	prometheus.MustRegister(metrics.NewReplicaCollector(replica.Load), metrics.NewBuildCollector())
 
 	http.Handle("/metrics", promhttp.Handler())

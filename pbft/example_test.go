@@ -30,7 +30,7 @@ func (t *tickets) Execute(b *pbft.Block) (results [][]byte) {
 func (t *tickets) Digest() pbft.Digest { return sha256.Sum256(fmt.Append(nil, t.last)) }
 
 // This example runs four replicas in one process, with logs and links in memory. It submits an operation at one replica
-// and follows the results at another. To start a replica from configuration files, use twothirds.Run.
+// and follows the results at another. To start a replica from configuration files, use twothirds.Open.
 func Example() {
 	genesis := message.Genesis{Name: "example", Interval: 128, Level: message.FoundingLevel}
 	keys, addresses := make([]*crypto.PrivateKey, 4), map[transport.Peer]string{}

@@ -154,7 +154,7 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 		case <-ctx.Done():
 		case <-r.Done():
 		}
-		if err := r.Close(); !errors.Is(err, pbft.ErrStateFetched) && !errors.Is(err, pbft.ErrStartAgain) {
+		if err := r.Close(); !Restarts(err) {
 			if err != nil && !errors.Is(err, pbft.ErrRemoved) && server.Scraped() { // an alert needs the reason
 				cmp.Or(cfg.Logger, slog.Default()).Info("waiting for the last scrapes of the metrics", "replica", n.Settings.Self)
 				server.Linger(ctx)
@@ -163,6 +163,11 @@ func (n *Node) Run(ctx context.Context, configure func() (pbft.Config, error), r
 		}
 		learned = r.Epochs() // the replica may have been moved meanwhile
 	}
+}
+
+// Restarts reports whether Run starts another replica after one has stopped with err.
+func Restarts(err error) bool {
+	return errors.Is(err, pbft.ErrStateFetched) || errors.Is(err, pbft.ErrStartAgain)
 }
 
 // start opens the log last, so that other mistakes are reported before a long log is replayed.
