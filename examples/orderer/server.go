@@ -16,8 +16,8 @@ import (
 
 // A server is one member: a gRPC service with a block store, and the replica inside it.
 type server struct {
-	ledger  *ledger
-	replica atomic.Pointer[pbft.Replica] // nil until the first start
+	member *twothirds.Member
+	ledger atomic.Pointer[ledger] // the newest; the member closes it for a restart, and its reads then fail
 }
 
 // serve runs the member of a node.toml until ctx ends or the replica fails.
@@ -29,12 +29,6 @@ func serve(ctx context.Context, file string, bootstrap bool, logger *slog.Logger
 	if node.Listen == "" || node.Key == nil {
 		return fmt.Errorf("%s must set listen and key", file)
 	}
-	s := new(server)
-	if s.ledger, err = openLedger(node.LogDir + ".app"); err != nil { // where "twothirds member successor" expects the state
-		return err
-	}
-	defer s.ledger.Close()
-
 	socket, err := net.Listen("tcp", node.Listen)
 	if err != nil {
 		return err
@@ -42,19 +36,32 @@ func serve(ctx context.Context, file string, bootstrap bool, logger *slog.Logger
 	defer socket.Close()
 	port := share(socket)
 
+	s := new(server)
+	s.member, err = twothirds.Open(ctx, file, func(dir string) (pbft.Config, error) {
+		l, err := openLedger(dir)
+		if err != nil {
+			return pbft.Config{}, err
+		}
+		s.ledger.Store(l) // a ledger verifies its own snapshots, so this is never a scratch copy
+		return pbft.Config{
+			Application: l,
+			Connect:     tcp.Connect(node.Key.TLSKey(), node.Members, port.listen(port.consensus)),
+			Logger:      logger,
+			Bootstrap:   bootstrap,
+		}, nil
+	})
+	if err != nil {
+		return err
+	}
+
 	api := grpc.NewServer(grpc.ForceServerCodec(jsonCodec{}), grpc.WaitForHandlers(true))
 	api.RegisterService(&service, s)
 	go func() { _ = api.Serve(port.listen(port.grpc)) }() // it ends only when the server stops
 	defer api.Stop()
 
-	// The ledger has no state beyond its database, so a restarted replica can use the same one.
-	configure := func() (pbft.Config, error) {
-		return pbft.Config{
-			Application: s.ledger,
-			Connect:     tcp.Connect(node.Key.TLSKey(), node.Members, port.listen(port.consensus)),
-			Logger:      logger,
-			Bootstrap:   bootstrap,
-		}, nil
+	select {
+	case <-ctx.Done():
+	case <-s.member.Done():
 	}
-	return twothirds.Run(ctx, file, configure, s.replica.Store)
+	return s.member.Close()
 }
