@@ -26,7 +26,7 @@ func version(gomod, mod string) (string, bool) {
 }
 
 func TestModules(t *testing.T) {
-	for _, name := range []string{"go.mod", "abci/go.mod", "benchmarks/compare/go.mod", "internal/dev/heavytests/go.mod", "examples/orderer/go.mod", "examples/registry/follower/go.mod"} {
+	for _, name := range []string{"go.mod", "abci/go.mod", "benchmarks/compare/go.mod", "internal/dev/heavytests/go.mod", "examples/orderer/go.mod", "examples/registry/follower/go.mod", "examples/sql/go.mod"} {
 		gomod, err := os.ReadFile(filepath.Join(root, name))
 		if os.IsNotExist(err) && name != "go.mod" {
 			continue
