@@ -18,7 +18,7 @@ var sources = map[string][]string{
 	"docs/own-storage.md":       {"examples/notes/*.go", "examples/seats/seats.go", "internal/dev/guides/application_test.go", "internal/dev/guides/time_test.go"},
 	"docs/client.md":            {"internal/dev/guides/client_test.go", "internal/dev/guides/events_test.go"},
 	"docs/certified-results.md": {"examples/counter/receipt/main.go", "examples/counter/check/main.go", "internal/dev/guides/fencing_test.go", "fence/example_test.go"},
-	"docs/embedding.md":         {"examples/orderer/*.go"},
+	"docs/embedding.md":         {"examples/orderer/*.go", "examples/sql/*.go"},
 	"docs/users.md":             {"examples/auction/rules.go", "internal/dev/guides/state_test.go"},
 	"docs/time.md":              {"state/late_test.go"},
 }
