@@ -103,16 +103,16 @@ func TestRestartAndReplacement(t *testing.T) {
 	for member := range 4 {
 		c.start(member, false)
 	}
-	require.Equal(t, `200 {"rows":[]}`, c.call(1, "/write/open", `["ann", 100]`))
-	require.Equal(t, `200 {"rows":[]}`, c.call(2, "/write/open", `["bob", 0]`))
+	require.Equal(t, "200 "+rows(""), c.call(1, "/write/open", `["ann", 100]`))
+	require.Equal(t, "200 "+rows(""), c.call(2, "/write/open", `["bob", 0]`))
 	transfers := 0
 	transfer := func(member int) {
 		transfers++
-		require.Equal(t, fmt.Sprintf(`200 {"rows":[[%d]]}`, transfers), c.call(member, "/write/transfer", `["ann", "bob", 1]`))
+		require.Equal(t, "200 "+rows(fmt.Sprintf("[%d]", transfers)), c.call(member, "/write/transfer", `["ann", "bob", 1]`))
 	}
 	requireBalance := func(members ...int) {
 		for _, member := range members {
-			require.Equal(t, fmt.Sprintf(`200 {"rows":[[%d]]}`, transfers), c.call(member, "/read/balance", `["bob"]`))
+			require.Equal(t, "200 "+rows(fmt.Sprintf("[%d]", transfers)), c.call(member, "/read/balance", `["bob"]`))
 		}
 	}
 	transfer(3)
@@ -235,7 +235,7 @@ func TestWritesCompleteDuringASlowSelect(t *testing.T) {
 		require.NoError(t, err)
 		answer, err := member.Read(c.ctx, fmt.Appendf(nil, `balance ["user%d"]`, i))
 		require.NoError(t, err)
-		require.Equal(t, fmt.Sprintf(`{"rows":[[%d]]}`, i), string(answer))
+		require.Equal(t, rows(fmt.Sprintf("[%d]", i)), string(answer))
 	}
 	require.Empty(t, events)
 
@@ -250,7 +250,7 @@ func TestStatusCodes(t *testing.T) {
 		err                        error
 		status                     int
 	}{
-		{name: "open", body: `["ann", 1]`, result: `{"rows":[]}`, status: http.StatusOK},
+		{name: "open", body: `["ann", 1]`, result: rows(""), status: http.StatusOK},
 		{name: "open", body: `["ann", 1]`, result: refused(errExists), status: http.StatusUnprocessableEntity},
 		{name: "open", body: `["ann", 1]`, err: pbft.ErrOverloaded, status: http.StatusServiceUnavailable},
 		{name: "open", body: `["ann", 1]`, err: &pbft.UnknownOutcomeError{Cause: pbft.ErrClosed}, status: http.StatusGatewayTimeout},

@@ -74,6 +74,9 @@ func query(t *testing.T, d *database, q string) string {
 	return string(answer)
 }
 
+// rows returns a result for an exact comparison, because JSONEq would round large integers.
+func rows(list string) string { return `{"rows":[` + list + `]}` }
+
 func refused(r refusal) string { return `{"error":"` + string(r) + `"}` }
 
 func TestRefusedWritesChangeNothing(t *testing.T) {
@@ -98,9 +101,9 @@ func TestRefusedWritesChangeNothing(t *testing.T) {
 	} {
 		require.Equal(t, refused(want), execute(t, d, op), op)
 	}
-	require.Equal(t, `{"rows":[["ann",10],["max",9223372036854775807]]}`, query(t, d, `accounts ["", 10]`))
-	require.Equal(t, `{"rows":[[1]]}`, execute(t, d, `transfer ["max", "ann", 1]`))
-	require.Equal(t, `{"rows":[[1]]}`, query(t, d, `routes ["max", 5]`))
+	require.Equal(t, rows(`["ann",10],["max",9223372036854775807]`), query(t, d, `accounts ["", 10]`))
+	require.Equal(t, rows("[1]"), execute(t, d, `transfer ["max", "ann", 1]`))
+	require.Equal(t, rows("[1]"), query(t, d, `routes ["max", 5]`))
 	require.Equal(t, refused(errStatement), query(t, d, `open ["bob", 1]`))
 	require.Equal(t, refused(errValue), query(t, d, `accounts ["", "all"]`))
 }
@@ -144,7 +147,7 @@ func TestRestore(t *testing.T) {
 	}
 	require.NoError(t, other.Restore(&snapshot))
 	require.Equal(t, d.Digest(), other.Digest())
-	require.Equal(t, `{"rows":[[9007199254740991]]}`, query(t, other, `balance ["a\u0000'é"]`))
+	require.Equal(t, rows("[9007199254740991]"), query(t, other, `balance ["a\u0000'é"]`))
 }
 
 // endless is a query that does not end after the writes of circle.
@@ -177,7 +180,7 @@ func TestViewKeepsItsState(t *testing.T) {
 	require.ErrorIs(t, err, sqlite3.INTERRUPT)
 	answer, err := v.Query(t.Context(), pbft.Query{Data: []byte(`accounts ["", 10]`)})
 	require.NoError(t, err)
-	require.Equal(t, `{"rows":[["ann",10]]}`, string(answer))
+	require.Equal(t, rows(`["ann",10]`), string(answer))
 	require.NoError(t, v.Close())
 
 	next, err := d.View()
@@ -185,7 +188,7 @@ func TestViewKeepsItsState(t *testing.T) {
 	require.Same(t, v.(*view).reader.Conn, next.(*view).reader.Conn)
 	answer, err = next.Query(t.Context(), pbft.Query{Data: []byte(`balance ["bob"]`)})
 	require.NoError(t, err)
-	require.Equal(t, `{"rows":[[1]]}`, string(answer))
+	require.Equal(t, rows("[1]"), string(answer))
 	require.NoError(t, next.Close())
 }
 
