@@ -368,15 +368,15 @@ func (c watchedContext) Done() <-chan struct{} {
 
 // begin returns once a call waits, and passes its answer to check.
 func (s *site) begin(call func(context.Context, []byte) ([]byte, error), check func(sum int)) <-chan error {
-	waiting := make(chan error, 2)
+	waiting := make(chan struct{}, 2)
 	ended := make(chan error, 1)
 	go func() {
-		answer, err := call(watchedContext{s.ctx, sync.OnceFunc(func() { waiting <- nil })}, []byte("late"))
+		answer, err := call(watchedContext{s.ctx, sync.OnceFunc(func() { waiting <- struct{}{} })}, []byte("late"))
 		if err == nil {
 			sum, _ := strconv.Atoi(string(answer))
 			check(sum)
 		}
-		waiting <- nil
+		waiting <- struct{}{}
 		ended <- err
 	}()
 	<-waiting
