@@ -122,12 +122,11 @@ func (c *counter) samples(yield func(message.Message) bool) {
 		&message.Read{Cluster: c.digest(), Epoch: 7, ID: c.next(), Stale: true, AtLeast: c.seq(), Queries: [][]byte{[]byte("query")}},
 		&message.Answers{ID: c.next(), Seq: c.seq(), Ordered: true, List: [][]byte{[]byte("\x00answer")}}, &message.Prefer{Quiet: true},
 		&message.FetchHealth{Nonce: 1 << 63}, sampleHealth(),
-		&message.FetchBackup{ID: 1, Offset: 2, Query: []byte("query")},
+		&message.FetchBackup{ID: 1, Offset: 2, Query: []byte("query")}, &message.FetchPoint{ID: 1}, &message.ReadPoint{ID: 1, Epoch: 7, Seq: 2, Abstains: true},
 		&message.Backup{ID: 1, Code: 2, Epoch: 3, ReadPoint: 4, Abstains: true, Again: 5, More: true, Data: []byte("data")},
 		sampleFetchConfirmation(), &message.Confirmation{Step: message.Digest{1}, Obstacle: 2, Again: 3, Last: 4, Signer: 5, Sig: []byte("signature")},
 		&message.Watch{Cluster: message.Digest{1}, Epoch: 7, ID: 2, After: 3, Wait: true},
 		&message.Events{ID: 1, Seq: 2, Refusal: 3, Reason: []byte("reason"), Removed: 4, Last: 5, List: []message.Event{{Block: 6, Data: []byte("event")}}}, samplePiece(),
-		&message.FetchPoint{ID: 1}, &message.ReadPoint{ID: 1, Epoch: 7, Seq: 2, Abstains: true},
 	} {
 		if !yield(m) {
 			return
