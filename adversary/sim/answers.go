@@ -94,8 +94,12 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 	if !h.servesReader(c, m, m.Epoch) {
 		return
 	}
+	withdraws := reads.IsWithdrawal(m)
+	if withdraws {
+		h.w.Sometimes(readWithdrawn, h.owed.withdraw(c, m.ID))
+	}
 	if !h.reads.Add(c.key, m) {
-		h.w.Sometimes(readAbstained, true)
+		h.w.Sometimes(readAbstained, !withdraws)
 		h.sendAnswers(c, &message.Answers{ID: m.ID, Ordered: h.app.bound.OrdersQueries(h.app.Table().Level())})
 		return
 	}

@@ -96,6 +96,7 @@ const (
 	readWaited    = "read waited for a block"
 	readAbstained = "replica abstained from a read"
 	readSwitched  = "read continued in the next epoch"
+	readWithdrawn = "waiting read withdrawn"
 
 	dispersalAsked      = "dispersal chosen by the core"
 	bodyDispersed       = "body dispersed"
@@ -146,7 +147,7 @@ func Expected() []string {
 		stateCertified, logCut, stateInstalled, startedAbove, snapshotReplaced, fillerExecuted, requestPostponed, bundleDivided, resultProven,
 		partLost, partRepeated, partOnNarrowLink, viewDuringDownload, epochDuringDownload, downloaderRestarted, sourceRestarted, sourceCompacted,
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
-		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, watchParked, watchExpired, watchSurveyed,
+		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, readWithdrawn, watchParked, watchExpired, watchSurveyed,
 		readHashed, readSpared, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 		clientComplained, complaintEarly, shortTermEnded, shortTermSuspected, relayBudgetUsed, linkPausedForBytes,

@@ -98,6 +98,18 @@ func (r *owedReads) add(c *simClient, m *message.Read) {
 	r.list = append(r.list, owedRead{m, c, !slices.ContainsFunc(r.list, func(x owedRead) bool { return x.client == c })})
 }
 
+// withdraw reports whether a withdrawal concerns a read that waits. That read is no longer owed, but stays in the list, because
+// it counts against its client's limit until its block is executed (spec Q8).
+func (r *owedReads) withdraw(c *simClient, id uint64) (found bool) {
+	for i, x := range r.list {
+		if x.client == c && x.ID == id {
+			r.list[i].kept = false
+			found = true
+		}
+	}
+	return found
+}
+
 // checkOwed checks that no read still waits once the replica has executed up to its present read point, which a view
 // change may have lowered (spec Q1).
 func (h *host) checkOwed() {
