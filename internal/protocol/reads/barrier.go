@@ -52,6 +52,7 @@ type Barrier struct {
 type voter struct {
 	unanswered int           // questions since its last answer or its new link
 	due        clock.Instant // when it may be asked again
+	asked      uint64        // the last round in which it was asked
 	heard      uint64        // the last round that it has answered
 	counts     bool          // it has named a point in that round
 	point      message.Seq   // the lowest of those
@@ -214,7 +215,9 @@ func (b *Barrier) ask(now clock.Instant, executed message.Seq, out *BarrierOutpu
 		if m.Power == 0 || m.Key == b.self || b.reached(v, executed) {
 			continue
 		}
-		if v.unanswered == 0 && v.heard != b.round || !now.Before(v.due) {
+		// A late or false answer must not prompt a second question in one round, which the allowance does not cover (spec D6).
+		if v.unanswered == 0 && v.asked != b.round || !now.Before(v.due) {
+			v.asked = b.round
 			v.due = now.Add(barrierPatience << min(v.unanswered, questionDoublings))
 			v.unanswered++
 			out.Ask = append(out.Ask, m.Key)
