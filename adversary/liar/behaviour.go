@@ -26,7 +26,7 @@ type Behaviour struct {
 
 // All returns all built-in behaviours.
 func All() []Behaviour {
-	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Watching, Levels, founding, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, forgers, Directed)
+	return slices.Concat(Behaviours, Sources, Changing, Repliers, Reading, Confirming, Pointing, Watching, Levels, founding, Stalling, Misleading, Dispersing, Postponing, omitting, wasting, forgers, Directed)
 }
 
 // Find returns the behaviour with this name, or nil.
@@ -164,5 +164,5 @@ var colluding = []Behaviour{
 var (
 	withDuration = map[string]func(clock.Duration) func(*Env) Sender{"delay": delayed, "slow-drip": slowDrip, "late-replies": lateReplies}
 
-	withCount = map[string]func(uint64) func(*Env) Sender{"mutate": mutateOnce, "mutate-deep": mutateDeep}
+	withCount = map[string]func(uint64) func(*Env) Sender{"mutate": mutateOnce, "mutate-deep": mutateDeep, "flood-points": floodPoints}
 )

@@ -29,7 +29,7 @@ const (
 //	towards(WHO,a)          a for upper, lower, victim, others, primary, next, clients, or a replica's number
 //	only(prepare,...,a)     a for these kinds of messages
 //	sometimes(30,a)         a for this percentage of messages
-//	delay(50ms), slow-drip(150ms), mutate(3), mutate-deep(3)
+//	delay(50ms), slow-drip(150ms), mutate(3), mutate-deep(3), flood-points(40)
 //
 // The text must not contain spaces. It becomes the Name of the result.
 func Parse(text string) (*Behaviour, error) {

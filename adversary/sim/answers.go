@@ -41,6 +41,8 @@ func (h *host) startReads() {
 	if !h.w.sc.Reads {
 		return
 	}
+	h.startBarrier()
+	h.startViewer()
 	h.setReadPoint()
 	h.reads.Executed(h.app.seq)
 	if h.app.seq == 0 && !h.faulty {
@@ -72,6 +74,9 @@ func (h *host) publishReadPoint(o *core.Output) {
 func (h *host) setReadPoint() {
 	h.owed.point = h.core.ReadPoint()
 	h.reads.SetPoint(reads.Point(h.owed.point))
+	if h.viewer != nil {
+		h.viewer.SetPoint(reads.Point(h.owed.point))
+	}
 }
 
 // servesReader reports whether the replica takes a READ or WATCH. It tells the client
@@ -98,7 +103,7 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 	if withdraws {
 		h.w.Sometimes(readWithdrawn, h.owed.withdraw(c, m.ID))
 	}
-	if !h.reads.Add(c.key, m) {
+	if !h.takeRead(c.key, m) {
 		h.w.Sometimes(readAbstained, !withdraws)
 		h.sendAnswers(c, &message.Answers{ID: m.ID, Ordered: h.app.bound.OrdersQueries(h.app.Table().Level())})
 		return
@@ -107,7 +112,7 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 		h.w.oracle.checkMayAnswer(h, m.Epoch)
 	}
 	h.owed.add(c, m)
-	h.w.Sometimes(readWaited, h.reads.Ready() == 0)
+	h.w.Sometimes(readWaited, h.viewer == nil && h.reads.Ready() == 0)
 	h.serveReads()
 }
 
@@ -129,7 +134,12 @@ func (h *host) serveReads() {
 		h.sendAnswers(c, h.answerRead(p.Client, p.Read, more))
 		h.owed.list = slices.DeleteFunc(h.owed.list, func(x owedRead) bool { return x.Read == p.Read })
 	}
-	h.checkOwed()
+	if h.viewer != nil {
+		h.viewer.serve()
+	}
+	if h.viewer == nil || !h.viewer.busy() {
+		h.checkOwed()
+	}
 	h.checkWatches()
 }
 

@@ -65,7 +65,7 @@ func (h *host) newExecutor() *executor {
 		App: x.bound, Cluster: w.validator.Cluster(), Members: w.validator.Members(), Key: h.signer.Public(), InitialData: w.genesis.InitialData,
 		Interval: w.genesis.Interval, Sessions: sessions, Alone: w.programs != nil && w.programs.alone && session.ProgramOf(x.app).Newest > 0,
 		Guard:       func(call func()) error { defer h.unblockLater()(); call(); return nil },
-		TimeQueries: x.timeQueries(h.at), ServeOrdered: x.serveOrdered, Generation: h.fix.again,
+		TimeQueries: x.timeQueries(h.at), ServeOrdered: x.serveOrdered, QueueOrdered: h.queueOrdered(), Generation: h.fix.again,
 		Reached:    func(e message.Epoch) bool { return h.core != nil && e <= h.core.ReachedEpoch() },
 		FewClients: 0, // simulated blocks are small, so preferences apply to all of them
 		TableEvery: w.tableEvery(),

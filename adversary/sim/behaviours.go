@@ -60,6 +60,7 @@ func (g *gen) attacksOnFeatures() (parts []string) {
 		{s.Reads && !confirms, 70, liar.Reading},
 		{confirms, 30, liar.Reading},
 		{confirms, 80, liar.Confirming},
+		{s.MemberReads, 50, liar.Pointing},
 		{s.Watch > 0, 90, liar.Watching},
 		{s.Dispersal, 80, liar.Dispersing},
 	} {

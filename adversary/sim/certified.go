@@ -87,7 +87,7 @@ func (h *host) takeFromCheater(m *message.Read) {
 		return
 	}
 	h.whenRunning(func() {
-		h.reads.Add(cheaterKey, m)
+		h.takeRead(cheaterKey, m)
 		h.serveReads()
 	})
 }
@@ -136,6 +136,11 @@ func (c *simClient) verified(member int, m *message.Answers) *message.Answers {
 // answerRead answers a READ, with signatures if it is certified.
 func (h *host) answerRead(client message.PublicKey, m *message.Read, more func() bool) *message.Answers {
 	answers, toSign := h.app.AnswerRead(client, m, more)
+	return h.attest(client, m, answers, toSign)
+}
+
+// attest adds the signatures to the answers to a READ.
+func (h *host) attest(client message.PublicKey, m *message.Read, answers *message.Answers, toSign [][]byte) *message.Answers {
 	for i, text := range toSign {
 		sig, err := h.signer.Sign(text)
 		if err != nil {

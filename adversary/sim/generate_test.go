@@ -79,7 +79,7 @@ func present(sc *sim.Scenario) (out []string) {
 	for _, f := range sc.Floods {
 		has("session-flood", f.Kind == "")
 		greedy := f.Kind == sim.FloodBundles || f.Kind == sim.FloodQueries || f.Kind == sim.FloodReads
-		has("greed", greedy)
+		has("greed", greedy && f.Keys == 1) // several keys hold views
 		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly && !greedy)
 	}
 	has("small-pool", sc.Pool > 0)
@@ -107,6 +107,8 @@ func present(sc *sim.Scenario) (out []string) {
 	has("watch", sc.Watch > 0)
 	has("home", sc.Home)
 	has("reads", sc.Reads)
+	has("member-reads", sc.MemberReads)
+	has("query-views", sc.QueryViews > 0)
 	has("evict", sc.Sessions > 0)
 	has("bundle", sc.Bundle > 0)
 	has("slow-app", sc.ExecMax >= 5*clock.Millisecond)
@@ -159,6 +161,8 @@ func TestOnlyAndWithout(t *testing.T) {
 	for _, disk := range []string{"lost-sync", "stale-read", "old-image", "rot", "misdirected"} {
 		shows[disk] = []string{"crash", "effect", disk}
 	}
+	shows["member-reads"] = []string{"member-reads", "reads"}
+	shows["query-views"] = []string{"query-views", "reads"}
 	shows["lag"] = []string{"crash", "stop", "cuts"}
 	shows["lost-blocks"] = []string{"crash", "stop", "lost-blocks"}
 	away := []string{"keep", "cuts", "crash", "stop"}

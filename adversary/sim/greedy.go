@@ -23,7 +23,7 @@ func (h *host) onGreedyRead(key message.PublicKey, id uint64) {
 		return
 	}
 	m := &message.Read{Cluster: h.validator.Cluster(), Epoch: h.epoch(), ID: id, Queries: h.w.greedyList(wideMask)}
-	if h.reads.Add(key, m) {
+	if h.takeRead(key, m) {
 		h.serveReads()
 	}
 }

@@ -166,6 +166,8 @@ var toleratedFaults = []struct {
 	{Fault{"request-flood", "pools", "an attacker competes with the clients for space in pools and blocks"}, 75, (*gen).crowd},
 	{Fault{"lag", "lags", "a replica falls behind, and load and faults go on while it catches up"}, 12, (*gen).fallBehind},
 	{Fault{"greed", "pools", "one client floods a replica with bundles, ordered queries or reads"}, 30, (*gen).greed},
+	{Fault{"member-reads", "member-reads", "replicas read for themselves too, and Byzantine ones lie about read points"}, 60, (*gen).withMemberReads},
+	{Fault{"query-views", "query-views", "replicas answer reads from views of the state, which a faulty client tries to hold"}, 40, (*gen).withViews},
 }
 
 // noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction or a lag,

@@ -149,6 +149,7 @@ func Expected() []string {
 		epochBegun, stepApplied, changeIgnored, memberRemoved, removedStays, switchedBehind, switchedInViewChange,
 		readAnswered, readOrdered, readStale, readFrom, readWaited, readAbstained, readSwitched, readWithdrawn, watchParked, watchExpired, watchSurveyed,
 		readHashed, readSpared, answerProven, positionProven, rangeProven, certifiedOrdered, cheaterProven, voterMisled,
+		memberRead, memberReadOrdered, observerRead, viewOutlived, queryDisplaced, queryTimedOut, querySkipped,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 		clientComplained, complaintEarly, shortTermEnded, shortTermSuspected, relayBudgetUsed, linkPausedForBytes,
 	}

@@ -76,25 +76,15 @@ func (w *World) submitMemberRequests() {
 	if m.draw == nil && !timed || w.sc.Sessions > 0 && !awaited {
 		return
 	}
-	if m.last == nil {
-		m.last = map[int]memberRequest{}
-	}
 	turn := int(m.src.Draw("member", uint64(w.sc.founders())))
 	for i, h := range w.hosts {
 		takesPart := i < w.sc.founders() || awaited && w.votes(h)
 		if h.faulty || h.core == nil || !takesPart {
 			continue
 		}
-		r := message.Request{Type: message.RequestOpen, Client: h.signer.Public()}
-		sessions := w.oracle.sessions.list
-		if k := slices.IndexFunc(sessions, func(s liveSession) bool { return s.client == r.Client }); k >= 0 {
-			r = message.Request{Client: r.Client, Session: sessions[k].id}
-		}
-		last, sent := m.last[i]
-		_, ordered := w.oracle.orderedAt[last.key]
-		overdue := awaited && w.elapsed()-last.at > clock.Second
-		if sent && !ordered && !overdue && last.life == h.life && last.key.session == r.Session {
-			continue // still in flight
+		r := w.memberRequest(h)
+		if w.inFlight(h, &r, awaited) {
+			continue
 		}
 		if r.Type != message.RequestOpen {
 			r.Op = h.dueReading()
@@ -104,6 +94,25 @@ func (w *World) submitMemberRequests() {
 			w.submitMemberRequest(h, &r)
 		}
 	}
+}
+
+// memberRequest returns an empty operation in a member's session, or else the opening of one.
+func (w *World) memberRequest(h *host) message.Request {
+	key := h.signer.Public()
+	for _, s := range w.oracle.sessions.list {
+		if s.client == key {
+			return message.Request{Client: key, Session: s.id}
+		}
+	}
+	return message.Request{Type: message.RequestOpen, Client: key}
+}
+
+// inFlight reports whether a member's next request must wait for its last one. An urgent request waits for at most a second.
+func (w *World) inFlight(h *host, next *message.Request, urgent bool) bool {
+	last, sent := w.members.last[h.at]
+	_, ordered := w.oracle.orderedAt[last.key]
+	overdue := urgent && w.elapsed()-last.at > clock.Second
+	return sent && !ordered && !overdue && last.life == h.life && last.key.session == next.Session
 }
 
 // votes reports whether a replica is a voter of the newest epoch.
@@ -125,6 +134,10 @@ func (w *World) drawMemberOperation(member int, r *message.Request) bool {
 
 func (w *World) submitMemberRequest(h *host, r *message.Request) {
 	m := &w.members
+	h.endOrder(false) // the new request may make that one inadmissible
+	if m.last == nil {
+		m.last = map[int]memberRequest{}
+	}
 	m.number++
 	r.Number = m.number
 	if r.Type != message.RequestOpen {

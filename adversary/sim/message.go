@@ -56,6 +56,10 @@ func Describe(m message.Message) string {
 		return fmt.Sprintf("%v %d from %v commit %v stable %v prepare %v", k, len(m.Blocks), m.From, m.Commit != nil, m.Stable != nil, m.Prepare != nil)
 	case *message.FetchView:
 		return fmt.Sprintf("%v %d", k, m.View)
+	case *message.FetchPoint:
+		return fmt.Sprintf("%v %x", k, m.ID)
+	case *message.ReadPoint:
+		return fmt.Sprintf("%v %x epoch %d seq %d abstains %v", k, m.ID, m.Epoch, m.Seq, m.Abstains)
 	case *message.Snapshot:
 		return fmt.Sprintf("%v %d root %v", k, m.Seq, m.Root)
 	case *message.Holds:

@@ -60,6 +60,8 @@ var oracles = []Oracle{
 	{"Q5", "a read returns no state before the block that it names or that its client has seen, and a client sees only decided blocks", "at each answer and result, in runs with reads"},
 	{"Q6", "a client returns the body of an answer, and never its hash", "at each answer"},
 	{"Q7", "the proof of a read verifies, and any answer that a faulty client could prove with all faulty replicas is linearizable", "at each signature and proof of an answer"},
+	{"Q8", "at most twice the configured views are open, a READ begins only on a view of the last block, an interrupted query gets no answer, and long queries leave a view free and give no client more than half", "at each view, query and review, in runs with views"},
+	{"Q9", "a member reads a state that includes every block that was decided before the read began, and has since heard the read points of a quorum of its epoch or executed a request of its own", "at each read of a member"},
 	{"R1", "a replica can restart from the contents of its disk", "at each start"},
 	{"R2", "a replica that has lost blocks sends no VIEW-CHANGE or COMMIT that depends on them", "when a message is sent"},
 	{"R7", "a replica starts with the state that execution produces and with the hard state that it last wrote", "at each start"},

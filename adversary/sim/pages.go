@@ -30,6 +30,14 @@ func (g *gen) withReads() {
 	s.CertifiedReads = chance(g.src, "certified", 40)
 }
 
+// readsFor reports whether a run has the reads that a kind needs. It adds them only if the options ask for that kind.
+func (g *gen) readsFor(kind string) bool {
+	if !g.s.Reads && g.o.requests(&Fault{Name: kind, Group: kind}) {
+		g.withReads()
+	}
+	return g.s.Reads
+}
+
 // drawQuery draws a query of the application. The first client mostly reads pages that are long enough for spares. The
 // pages of the others are just too short or just long enough for a hash.
 func (c *simClient) drawQuery() []byte {

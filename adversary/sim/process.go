@@ -223,6 +223,8 @@ func (h *host) endProcess() {
 	h.filter.marks, h.pieces = core.Marks{}, pieceChecks{}
 	h.release, h.unsynced, h.syncing, h.syncTimes = core.Release{}, nil, 0, node.SyncTimes{}
 	h.proven, h.deferred = node.Proven{}, nil
+	h.barrier = barrier{}
+	h.viewer = nil
 	h.turning, h.executing, h.retiring = false, false, false
 	h.versions.until, h.preferring = 0, preferring{}
 	h.tickAt, h.timer, h.pausedTo = clock.Instant{}, events.Timer{}, clock.Instant{}

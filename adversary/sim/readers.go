@@ -65,6 +65,7 @@ func (c *simClient) startReading() {
 
 // provokeReads has one or two reads begin on average, at once or within a few message delays.
 func (w *World) provokeReads() {
+	w.provokeOwnReads()
 	for _, c := range w.clients {
 		if src := c.reading.src; src != nil && src.Draw("reads", uint64(len(w.clients))+1) < 2 {
 			w.after(clock.Duration(src.Draw("soon", 2)*src.Draw("after", uint64(3*w.sc.Links.DelayMax))), c.read)

@@ -110,6 +110,11 @@ func (r *owedReads) withdraw(c *simClient, id uint64) (found bool) {
 	return found
 }
 
+// settle removes all copies of a read that has run on a view.
+func (r *owedReads) settle(client message.PublicKey, id uint64) {
+	r.list = slices.DeleteFunc(r.list, func(x owedRead) bool { return x.client.key == client && x.ID == id })
+}
+
 // checkOwed checks that no read still waits once the replica has executed up to its present read point, which a view
 // change may have lowered (spec Q1).
 func (h *host) checkOwed() {

@@ -23,6 +23,7 @@ var attackedFeatures = []struct {
 	{"prefer", liar.Repliers},
 	{"reads", liar.Reading},
 	{"reads", liar.Confirming},
+	{"member-reads", liar.Pointing},
 	{"watch", liar.Watching},
 	{"dispersal", liar.Dispersing},
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/internal/lab/events"
+	"github.com/twothirds-bft/twothirds/internal/protocol/reads"
 	"github.com/twothirds-bft/twothirds/pbft/core"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -70,6 +71,7 @@ func (h *host) connect(o *host) {
 	for _, end := range [...][2]*host{{h, o}, {o, h}} {
 		from, to := end[0], end[1].id
 		from.greet(to)
+		from.updateBarrier(func(b *reads.Barrier) { b.LinkUp(end[1].signer.Public()) })
 		if from.states.machine != nil && from.knows(to) {
 			from.states.machine.Linked(to)
 			from.states.download.onLinked(to)

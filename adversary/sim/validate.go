@@ -104,6 +104,10 @@ func (s *Scenario) validateFaults(failed []int) error {
 		c.replicas("a mistake", x.Replicas)
 		c.must(s.Keep == 0 || len(x.Replicas) < 2, "replicas %v share a mistake and compact their logs, so the compacted blocks could not be corrected; remove keep or give each its own mistake (spec C6)", x.Replicas)
 	}
+	c.key = "query_views"
+	c.must(s.QueryViews != 1, "one view is reserved for short queries; use at least 2")
+	c.key = "older_members"
+	c.replicas("the list", s.OlderMembers)
 	c.floods()
 	c.avoids()
 	c.changes(failed)

@@ -69,6 +69,10 @@ func (s *Story) describeUnsigned(m message.Message) string {
 		return s.blocks(m)
 	case *message.FetchView:
 		return fmt.Sprintf("view %d", m.View)
+	case *message.FetchPoint:
+		return fmt.Sprintf("round %d", uint16(m.ID))
+	case *message.ReadPoint:
+		return joined(fmt.Sprintf("round %d: block %s of epoch %d", uint16(m.ID), seqName(m.Seq), m.Epoch), []phrase{{m.Abstains, ", abstains"}})
 	case *message.Requests:
 		return requests(m)
 	case *message.Read:

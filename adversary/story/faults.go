@@ -275,6 +275,7 @@ func (s *Story) features() []fault {
 	texts := applying([]phrase{
 		{sc.DropVersions, "once all replicas have a snapshot of a later version of the application, they restart without version 0"},
 		{sc.CertifiedReads, "an additional client, which the timeline does not show, is faulty and tries to get false proofs of reads"},
+		{len(sc.OlderMembers) > 0, "the release of " + s.list(sc.OlderMembers) + " has no views, and refuses questions for read points"},
 		{sc.Proofs, "clients also try to get false proofs of results"},
 		{sc.Reopen > 0, fmt.Sprintf("clients open a new session after %d requests, and send old requests again", sc.Reopen)},
 		{sc.Costly, "clients and members submit operations that use up the budgets of blocks"},

@@ -19,7 +19,7 @@ import (
 // notFaults lists the fields of a scenario that configure the cluster, its load or the run. All others inject faults.
 var notFaults = strings.Fields(`
 	Name About Test Seed Replicas Decisions Until Interval Window Clients Burst Wide Prefer Home Ahead OpsBlock Sessions
-	Bundle OpBytes OpSize Answer Encode Keep Padding Trickle Watch Reads Pages Dispersal ChargeFactor ReplyBytes
+	Bundle OpBytes OpSize Answer Encode Keep Padding Trickle Watch Reads Pages MemberReads QueryViews Dispersal ChargeFactor ReplyBytes
 	DeferWrites Rations Views Pool Beyond Heavy Joiners Unsigned Heal TurnMax Beat SyncMax ExecMax Load Limit Cap Term
 	Links.DelayMin Links.DelayMax Links.InOrder Levels.Period Levels.First
 	Changes.Voters Changes.Observers Changes.At Changes.Plain`)
