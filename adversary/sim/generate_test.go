@@ -79,7 +79,7 @@ func present(sc *sim.Scenario) (out []string) {
 	for _, f := range sc.Floods {
 		has("session-flood", f.Kind == "")
 		greedy := f.Kind == sim.FloodBundles || f.Kind == sim.FloodQueries || f.Kind == sim.FloodReads
-		has("greed", greedy && f.Keys == 1) // several keys hold views
+		has("greed", greedy && sc.QueryViews == 0) // views bring floods of their own
 		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly && !greedy)
 	}
 	has("small-pool", sc.Pool > 0)

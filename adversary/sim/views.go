@@ -48,19 +48,25 @@ type stateView struct {
 	canceled bool          // the job's context has ended
 }
 
-// withViews gives replicas few views. In half of the runs, a faulty client with several keys tries to hold them all.
+// withViews gives replicas few views. In most runs, a faulty client with one key or several tries to hold them all.
 func (g *gen) withViews() {
 	if !g.readsFor("query-views") {
 		return
 	}
-	g.s.QueryViews = 2 + int(g.draw("views", 3))
-	f := Flood{Kind: oneOf(g.src, "hold", "", "", "", FloodReads, FloodReads, FloodQueries), Keys: 2 + int(g.draw("keys", 3)), Every: 20 * clock.Millisecond, From: g.time() / 8}
+	g.s.QueryViews = oneOf(g.src, "views", 2, 3, 3, 4)
+	if !chance(g.src, "hold", 60) {
+		return
+	}
+	f := Flood{Kind: FloodReads, Keys: oneOf(g.src, "keys", 1, 4), Every: 20 * clock.Millisecond, From: g.time() / 8}
 	f.To = f.From + 12*f.Every
-	for ; f.Kind != "" && f.Replica < g.s.Replicas; f.Replica++ {
+	targets := g.s.Replicas
+	if chance(g.src, "ordered", 30) { // all replicas execute what one has received
+		f.Kind = FloodQueries
+		targets = 1
+	}
+	for r := range targets {
+		f.Replica = r
 		g.s.Floods = append(g.s.Floods, f)
-		if f.Kind == FloodQueries { // all replicas execute those
-			return
-		}
 	}
 }
 

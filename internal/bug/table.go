@@ -490,4 +490,13 @@ var all = []Bug{
 	{ID: "M653", Class: Medium, Layer: Client, Rule: "T13", What: "a late client never complains"},
 	{ID: "M654", Class: Directed, Layer: Core, Rule: "T10", What: "the pool admits any number of forwarded bytes"},
 	{ID: "M655", Class: Directed, Layer: Waste, Rule: "D6", What: "a link is not paused for the bytes of its requests"},
+	{ID: "M656", Class: Medium, Layer: Reads, Rule: "Q9", What: "a member reads after the read points of f+1 voters"},
+	{ID: "M657", Class: Medium, Layer: Reads, Rule: "Q9", What: "a member's read joins the round that is in flight"},
+	{ID: "M658", Class: Medium, Layer: Reads, Rule: "Q9", What: "a late read point of an earlier round counts"},
+	{ID: "M659", Class: Medium, Layer: Reads, Rule: "Q9 Q2", What: "the read point of a member that abstains counts"},
+	{ID: "M660", Class: Medium, Layer: Reads, Rule: "Q9 Q2", What: "a read point of another epoch counts"},
+	{ID: "M661", Class: Medium, Layer: Reads, Rule: "Q9", What: "the request that an earlier round has ordered ends the present one"},
+	{ID: "M662", Class: Medium, Layer: Reads, Rule: "Q8", What: "a view of an earlier block serves further READs"},
+	{ID: "M663", Class: Medium, Layer: Reads, Rule: "Q8", What: "long queries may hold every view"},
+	{ID: "M664", Class: Medium, Layer: Reads, Rule: "Q8", What: "one client's long queries may hold more than half of the views"},
 }

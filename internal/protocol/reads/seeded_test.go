@@ -23,5 +23,5 @@ func TestSeededBugs(t *testing.T) {
 		"M308": "TestAbstainerIsAskedAgain",
 		"M309": "TestAbstention",
 		"M526": "TestWatchesAreBounded",
-	}, "M619", "M620", "M621", "M623", "M624") // adversary/sim finds these
+	}, "M619", "M620", "M621", "M623", "M624", "M656", "M657", "M658", "M659", "M660", "M661", "M662", "M663", "M664") // adversary/sim finds these
 }
