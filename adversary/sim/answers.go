@@ -108,7 +108,9 @@ func (h *host) onRead(c *simClient, m *message.Read) {
 		h.sendAnswers(c, &message.Answers{ID: m.ID, Ordered: h.app.bound.OrdersQueries(h.app.Table().Level())})
 		return
 	}
-	if !m.Stale && !h.faulty && len(h.w.sc.Changes) > 0 {
+	// A copy of a READ that runs on a view is ignored, even if the replica would abstain by now (spec Q8).
+	ignored := h.viewer != nil && slices.ContainsFunc(h.owed.list, func(x owedRead) bool { return x.client == c && x.ID == m.ID })
+	if !ignored && !m.Stale && !h.faulty && len(h.w.sc.Changes) > 0 {
 		h.w.oracle.checkMayAnswer(h, m.Epoch)
 	}
 	h.owed.add(c, m)
