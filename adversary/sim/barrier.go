@@ -145,7 +145,9 @@ func (h *host) stepBarrier() {
 	point := reads.Point(h.core.ReadPoint())
 	b.note(h.id, point.Answer(b.asked+1))
 	b.machine.SetMembers(members)
-	out := b.machine.Output(h.now(), reads.Standing{Point: point, Executed: h.app.seq, MayOrder: h.node.Level().Current >= message.ReadLevel})
+	out := b.machine.Output(h.now(), reads.Standing{
+		Point: point, Executed: h.app.seq, Reached: members.Epoch() <= h.core.ReachedEpoch(), MayOrder: h.node.Level().Current >= message.ReadLevel,
+	})
 	for _, x := range slices.Clone(b.open) {
 		if !x.passed && x.round <= out.Passed {
 			h.pass(x)

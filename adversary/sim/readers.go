@@ -52,7 +52,7 @@ func (c *simClient) startReading() {
 		return
 	}
 	cfg := reads.Config{
-		Members: c.epochs.Members(), Key: c.key, FirstID: c.nonce << 32, QueryBytes: c.w.queryBytes(),
+		Members: c.epochs.Members(), Key: c.key, Home: c.home, FirstID: c.nonce << 32, QueryBytes: c.w.queryBytes(),
 		Timeout: c.caller.Timeout, Ended: func(x *reads.Read) { c.reading.ended = append(c.reading.ended, x.Tag.(*read)) },
 	}
 	src := split(c.src, 50, c.nonce)

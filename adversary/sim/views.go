@@ -78,7 +78,9 @@ func (h *host) startViewer() {
 		return
 	}
 	s := &viewer{h: h}
-	s.Views = reads.NewViews(reads.ViewsConfig{Limit: h.w.sc.QueryViews, Timeout: queryTimeout, Own: h.signer.Public(), Interrupt: s.interrupt})
+	s.Views = reads.NewViews(reads.ViewsConfig{
+		Limit: h.w.sc.QueryViews, Timeout: queryTimeout, Own: h.signer.Public(), Interrupt: s.interrupt, Connected: h.Connected,
+	})
 	s.Executed(h.app.seq)
 	h.viewer = s
 }
@@ -116,11 +118,7 @@ func (s *viewer) serve() {
 		s.run(v)
 	}
 	for s.Wanted() {
-		if v := s.newView(); s.Open(v, h.now()) {
-			s.run(v)
-		} else {
-			s.close(v)
-		}
+		s.openView(s.Open)
 	}
 	if !s.reviewing && s.NeedsReview() {
 		s.reviewing = true
@@ -132,19 +130,22 @@ func (s *viewer) serve() {
 func (s *viewer) afterBlock() {
 	s.Executed(s.h.app.seq)
 	if s.WantedForOrdered(s.h.now()) {
-		v := s.newView()
-		s.OpenOrdered(v, s.h.now())
-		s.run(v)
+		s.openView(s.OpenOrdered)
 	}
 }
 
-func (s *viewer) newView() *reads.View {
+// openView opens a view, and closes it again unless assign finds a job for it.
+func (s *viewer) openView(assign func(*reads.View, clock.Instant) bool) {
 	h := s.h
 	s.open++
 	s.must(s.open <= 2*h.w.sc.QueryViews, "opens more than twice query_views views")
 	v := &stateView{seq: h.app.seq, state: h.app.stateDigest(), orders: h.app.bound.OrdersQueries(h.app.Table().Level())}
 	v.Tag = v
-	return &v.View
+	if assign(&v.View, h.now()) {
+		s.run(&v.View)
+	} else {
+		s.close(&v.View)
+	}
 }
 
 func (s *viewer) close(views ...*reads.View) {
@@ -231,7 +232,7 @@ func (s *viewer) finish(v *reads.View, answered bool) {
 func (s *viewer) review() {
 	h := s.h
 	now := h.now()
-	for _, j := range s.Review(now, h.Connected) {
+	for _, j := range s.Review(now) {
 		h.w.Sometimes(querySkipped, true)
 		h.reply(j.Request, *j.Reply)
 	}
