@@ -52,7 +52,7 @@ func (c *simClient) startReading() {
 		return
 	}
 	cfg := reads.Config{
-		Members: c.epochs.Members(), Key: c.key, FirstID: c.nonce << 32, QueryBytes: c.w.queryBytes(),
+		Members: c.epochs.Members(), Key: c.key, Home: c.home, FirstID: c.nonce << 32, QueryBytes: c.w.queryBytes(),
 		Timeout: c.caller.Timeout, Ended: func(x *reads.Read) { c.reading.ended = append(c.reading.ended, x.Tag.(*read)) },
 	}
 	src := split(c.src, 50, c.nonce)
@@ -65,6 +65,7 @@ func (c *simClient) startReading() {
 
 // provokeReads has one or two reads begin on average, at once or within a few message delays.
 func (w *World) provokeReads() {
+	w.provokeOwnReads()
 	for _, c := range w.clients {
 		if src := c.reading.src; src != nil && src.Draw("reads", uint64(len(w.clients))+1) < 2 {
 			w.after(clock.Duration(src.Draw("soon", 2)*src.Draw("after", uint64(3*w.sc.Links.DelayMax))), c.read)
