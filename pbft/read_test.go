@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -108,6 +109,32 @@ func TestReadBesideOlderMembers(t *testing.T) {
 		require.EqualValues(t, 2, questions.Load())
 		require.EqualValues(t, reads, apps[2].calls.Load())
 		require.Zero(t, apps[0].calls.Load())
+	})
+}
+
+// The primary's link is never paused, but its questions are answered only within its allowance (spec Q9, D6).
+func TestFloodOfQuestionsIsNotAnswered(t *testing.T) {
+	inBubble(t, 4, nil, func(t *testing.T, c *cluster) {
+		c.genesis.Unsigned = false
+		for i := 1; i < 4; i++ {
+			c.start(i, true)
+		}
+		var answers atomic.Int64
+		primary, err := c.net.Join(c.keys[0].Public(), transport.Config{Members: c.members, Handler: func(_ transport.Peer, frame []byte) {
+			if message.Kind(frame[0]) == message.KindReadPoint {
+				answers.Add(1)
+			}
+		}})
+		require.NoError(t, err)
+		defer primary.Close()
+		c.rest()
+
+		for id := range uint64(3000) {
+			primary.Send(c.keys[1].Public(), transport.Frame{Data: encoded(t, &message.FetchPoint{ID: id})})
+			synctest.Wait()
+		}
+
+		require.EqualValues(t, 2501, answers.Load())
 	})
 }
 

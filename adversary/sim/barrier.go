@@ -104,7 +104,9 @@ func (b *barrier) forget(x *ownRead) {
 func (h *host) onPointMessage(p *packet) bool {
 	switch m := p.msg.(type) {
 	case *message.FetchPoint:
-		h.whenRunning(func() { h.transmit(p.from, &packet{from: h.id, msg: reads.Point(h.core.ReadPoint()).Answer(m.ID)}) })
+		if !h.node.Waste().AsksTooOften(p.from) {
+			h.whenRunning(func() { h.transmit(p.from, &packet{from: h.id, msg: reads.Point(h.core.ReadPoint()).Answer(m.ID)}) })
+		}
 	case *message.ReadPoint:
 		h.whenRunning(func() {
 			h.barrier.note(p.from, m)

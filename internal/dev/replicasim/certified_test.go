@@ -34,11 +34,14 @@ func (c *config) padding(query []byte) []byte {
 	return make([]byte, lengths[c.Seed%3])
 }
 
-// addFalseAnswers has most Byzantine members also attack hashes and proofs.
+// addFalseAnswers has most Byzantine members also attack hashes, proofs and the reads of members.
 func (c *config) addFalseAnswers() {
 	own := &generator{Rand: rand.New(rand.NewPCG(c.Seed, 127))}
 	if c.Behaviour != "" && own.percent(75) {
 		c.Behaviour = "compose(" + c.Behaviour + "," + pick(own, liar.Confirming...).Name + ")"
+	}
+	if c.Behaviour != "" && own.percent(75) {
+		c.Behaviour = "compose(" + c.Behaviour + "," + pick(own, liar.Pointing...).Name + ")"
 	}
 }
 

@@ -168,6 +168,16 @@ func TestBarrierOrdersWhenPointsDoNotSuffice(t *testing.T) {
 	require.Equal(t, second, m.output().Passed)
 }
 
+// An answer to another round draws no second question, so a faulty member cannot make this one exceed its allowance (spec Q9).
+func TestBarrierAsksOnceInARound(t *testing.T) {
+	m := newMember(t, 1, 1, 1, 1)
+	round := m.begin()
+
+	m.tell(1, round-1, 5)
+
+	require.Empty(t, m.output().Ask)
+}
+
 // Members of release 0.9 never answer. They are asked rarely, and reads are then ordered at once. A new link is asked again
 // (spec Q9).
 func TestBarrierBesideSilentMembers(t *testing.T) {
