@@ -226,8 +226,8 @@ func (d *DB) switchTo(from, to string) error {
 	return cmp.Or(d.do(d.closeCurrent), d.do(func() error { return d.install(from) }), d.do(d.openCurrent))
 }
 
-// closeCurrent ends the scrub, waits for the commit and the snapshots that are being written, and cancels the snapshots
-// that have not begun.
+// closeCurrent ends the scrub, waits for the commit, the snapshots that are being written and the views that are being
+// read, and cancels the other snapshots and views.
 func (d *DB) closeCurrent() (err error) {
 	g := guard{db: d} // after one panic, Pebble may panic again about the references that it has leaked
 	defer g.end(&err)
@@ -242,6 +242,7 @@ func (d *DB) closeCurrent() (err error) {
 		err = errors.Join(err, snapshot.(*pebble.Snapshot).Close())
 	}
 	d.frozen.Clear()
+	d.endSharing()
 	if db := d.pebble; db != nil {
 		d.pebble = nil
 		d.cache.release()
