@@ -94,7 +94,7 @@ func (v accessedView) FirstUse(index access.Index) bool {
 	if used == nil || used[index.Name()] || v.foundingEdition() == 0 {
 		return false
 	}
-	used[index.Name()] = true
+	v.store.indexes.markUsed(index.Name())
 	return true
 }
 

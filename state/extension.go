@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
+	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/history"
 	"github.com/twothirds-bft/twothirds/internal/server/setup"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
@@ -20,6 +21,7 @@ type extended struct{ *Store }
 // These are all the interfaces that are passed to extension.As. One that did not match would turn its features off.
 var (
 	_ extension.Store     = extended{}
+	_ exec.StoreViewer    = extended{}
 	_ setup.Store         = extended{}
 	_ history.Store       = extended{}
 	_ storeprobe.Store    = extended{}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ type indexes struct {
 	known   []*knownIndex
 	untried bool // known has grown since the last trial
 
-	used map[string]bool // see FirstUse; nil in the store of a trial
+	used map[string]bool // see FirstUse; nil in the store of a trial; views share it, so it is replaced and never modified
 
 	warnings []string // of the last trial
 }
@@ -71,6 +72,27 @@ func (all *indexes) notice(index access.Index) {
 	}
 }
 
+func (all *indexes) markUsed(name string) {
+	if !all.used[name] {
+		used := map[string]bool{name: true}
+		maps.Copy(used, all.used)
+		all.used = used
+	}
+}
+
+// merge adds the indexes that another store has noticed or used.
+func (all *indexes) merge(other *indexes) {
+	for _, k := range other.known {
+		all.notice(k.Index)
+	}
+	for name := range other.used {
+		all.markUsed(name)
+	}
+}
+
+// count rises whenever an index is first noticed or used.
+func (all *indexes) count() int { return len(all.known) + len(all.used) }
+
 func (all *indexes) warn(format string, args ...any) {
 	all.warnings = append(all.warnings, fmt.Sprintf(format, args...))
 }
@@ -79,6 +101,7 @@ func (all *indexes) warn(format string, args ...any) {
 func (s extended) TrialOutdated() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.learnFromViews()
 	return s.indexes.untried
 }
 
@@ -86,6 +109,7 @@ func (s extended) TrialOutdated() bool {
 func (s extended) IndexProblem() string {
 	var problems []string
 	s.view(func(v *View) {
+		s.learnFromViews()
 		for _, index := range s.indexes.known {
 			if text := index.problem(v); text != "" {
 				problems = append(problems, text)

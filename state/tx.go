@@ -38,8 +38,9 @@ type View struct {
 	awaitsTime bool    // Now ends the call, because the members have not read their clocks for it
 
 	read, readLimit reads
-	nesting         int // the loops that are open
-	upkeep          int // above 0 while package table reads for itself
+	nesting         int    // the loops that are open
+	upkeep          int    // above 0 while package table reads for itself
+	pacer           *pacer // nil unless the call runs beside blocks
 
 	repeatable bool         // the call is a deadline that stays set if the store ends it
 	needs      access.Index // at which such a call has ended, or nil

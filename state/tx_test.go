@@ -18,6 +18,7 @@ import (
 type scripted struct {
 	*state.Store
 
+	rules state.Config
 	dir   string
 	block pbft.Block
 	next  func(*state.Tx)
@@ -26,6 +27,7 @@ type scripted struct {
 func newScripted(t *testing.T, c state.Config) *scripted {
 	s := &scripted{dir: memoryDir(t), block: pbft.Block{Ops: make([]pbft.Op, 1)}}
 	c.Apply = func(tx *state.Tx, _ pbft.Op) ([]byte, error) { s.next(tx); return nil, nil }
+	s.rules = c
 	s.Store = openStore(t, c, s.dir)
 	return s
 }

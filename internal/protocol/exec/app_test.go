@@ -97,6 +97,19 @@ func TestOnlyTheStoreItselfDefersItsWrites(t *testing.T) {
 	require.False(t, resolved(picky{}).DefersWrites())
 }
 
+func (*fakeStore) Viewer() func() (exec.View, error) {
+	return func() (exec.View, error) { return nil, errBroken }
+}
+
+// Views would bypass the Query of any other application (spec Q8).
+func TestOnlyTheStoreItselfHasViews(t *testing.T) {
+	store := newFakeStore()
+
+	require.NotNil(t, resolved(store).View)
+	require.Nil(t, resolved(standIn{store}).View)
+	require.Nil(t, resolved(struct{ *fakeStore }{store}).View)
+}
+
 // A replica follows its store with each block.
 func TestFollowingTheSameStoreAllocatesNothing(t *testing.T) {
 	app := resolved(struct{ *fakeStore }{newFakeStore()})
