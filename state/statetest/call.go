@@ -151,7 +151,7 @@ func (r *replica) observed(rules state.Config) state.Config {
 	}
 	if rules.Query != nil {
 		wrapped.Query = func(v *state.View, q pbft.Query) ([]byte, error) {
-			q.Client = r.asker
+			q.Client = swapZeroKey(q.Client)
 			return rules.Query(v, q)
 		}
 	}

@@ -69,6 +69,9 @@ func (test Test) genesis() genesis { return genesis{test.InitialData, storeprobe
 // Check calls AdmitClient, AdmitWatcher, Expect and Metrics too, but ignores what they return. A panic in Expect is a
 // warning, and any other fails the test.
 //
+// If the rules set ConcurrentQueries, Check repeats some runs with queries beside each other and beside the other functions.
+// Use go test -race, which then reports the variables that they share.
+//
 // Check also fails if no operation succeeds, or if none changes the state. It logs the share of refusals and what it
 // has not tested. It changes the zone and the environment of the whole process, and leaves that out in a parallel test.
 // The functions run in a bubble of testing/synctest, so they must not use goroutines that were started outside.
@@ -201,7 +204,9 @@ func (c *checker) run(t testing.TB) {
 	if report := cmp.Or(c.checkHooks(), c.checkGrowth(), c.checkScans(), c.checkRemembered(), c.checkWithdrawals()); report != "" {
 		t.Fatal(report)
 	}
-	t.Log(c.summary(work))
+	summary := c.summary(work)
+	c.runConcurrently()
+	t.Log(summary)
 }
 
 func (c *checker) prepare() {

@@ -52,18 +52,22 @@ var _ storeprobe.Scripted = (*machine)(nil)
 // Execute implements pbft.Application. The result has the results and charges of all calls that the step has caused.
 func (m *machine) Execute(b *pbft.Block) [][]byte {
 	from := len(m.main.log)
-	if m.violation == nil {
-		m.perform(decodeStep(b.Ops[0].Data))
-	}
-	if m.main.Database().Err() == nil { // a panic leaves the store without a digest
-		m.digest = m.main.store.Digest()
-	}
-	m.ends = append(m.ends, ending{len(m.main.log), m.main.image()})
+	m.step(decodeStep(b.Ops[0].Data))
 	out := []byte(m.Violation())
 	for _, c := range m.main.log[from:] {
 		out = fmt.Append(append(out, c.result...), c.charge)
 	}
 	return [][]byte{out}
+}
+
+func (m *machine) step(s step) {
+	if m.violation == nil {
+		m.perform(s)
+	}
+	if m.main.Database().Err() == nil { // a panic leaves the store without a digest
+		m.digest = m.main.store.Digest()
+	}
+	m.ends = append(m.ends, ending{len(m.main.log), m.main.image()})
 }
 
 // Digest implements pbft.Application.

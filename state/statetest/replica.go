@@ -48,8 +48,6 @@ type replica struct {
 	expiries int    // since the last operation or change of the clock
 	asides   int    // how often a deadline was set aside; all of those may run again at one instant
 
-	asker message.PublicKey // the client of the running query
-
 	logging bool
 	log     []*call
 	running *call         // that has begun last
@@ -206,9 +204,20 @@ func (r *replica) answer(client message.PublicKey, data []byte) (answer []byte, 
 			err = errors.New("the query has panicked")
 		}
 	}()
-	r.asker = client // only the rules get it, because the store would not limit the reads of a zero key
-	r.tables.watch(func() { answer, err = r.store.Query(pbft.Query{Client: defaultClient(), Data: bytes.Clone(data)}) })
+	r.tables.watch(func() { answer, err = r.store.Query(pbft.Query{Client: swapZeroKey(client), Data: bytes.Clone(data)}) })
 	return answer, err
+}
+
+// swapZeroKey exchanges the zero key with another one, because the store would not limit its reads. The rules get it back.
+func swapZeroKey(client message.PublicKey) message.PublicKey {
+	zero, other := message.PublicKey{}, Key("zero key").Public()
+	switch client {
+	case zero:
+		return other
+	case other:
+		return zero
+	}
+	return client
 }
 
 // settle submits the readings that the members owe, until no deadline is due.

@@ -163,6 +163,7 @@ func (c *checker) summary(work *refusals.Summary) string {
 		{c.Invariant == nil && c.Transition == nil, "whether the states are right; set Test.Invariant"},
 		{c.rules.Query != nil && !c.answered, "answers, because no query succeeded; draw valid ones in Test.Queries"},
 		{c.answered && !c.expectsAnswers, "whether answers are right; call Draw.Expect in Test.Queries"},
+		{c.rules.ConcurrentQueries && !detectsRaces(), "whether Query shares a variable with other calls; run go test -race"},
 		{c.rules.Expire != nil && c.calls["Expire"]+c.asides == 0, "Expire, because no deadline became due; draw operations that set one"},
 		{c.calls["Expire"] > 0 && !c.LateOperations, "operations that a faulty member lets overtake a deadline; set Test.LateOperations"},
 		{!c.signed, "forgeries and replays of signed operations; if users sign, call Draw.Sign or Draw.Signature"},
