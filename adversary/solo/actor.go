@@ -39,6 +39,8 @@ const (
 	constructor  = "the constructor"
 	reopening    = "the constructor, in a directory that has a state,"
 	freezeWriter = "Freeze's writer"
+	viewQuery    = "a view's Query"
+	viewClose    = "a view's Close"
 )
 
 // given is a result that Execute has returned, with a copy to detect later changes.

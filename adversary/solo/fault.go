@@ -104,6 +104,8 @@ func (r *report) contract() string {
 		return doc + "Budget"
 	case Frozen, Abandoned:
 		return doc + "Freezer"
+	case viewed:
+		return doc + "Viewer"
 	case Recorded, Forgotten, Reopened, Replaced, Killed:
 		return doc + "Durable"
 	}

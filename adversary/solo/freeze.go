@@ -107,22 +107,34 @@ func (p *play) whileFrozen(execute func()) {
 		execute()
 		return
 	}
-	patience := writerPatience
-	if p.overdue >= overdueMax {
-		patience = time.Millisecond
-	}
-	timer := time.AfterFunc(patience, func() {
+	overdue := p.forWriter.run(execute, func() {
 		f.once.Do(func() {
 			guard(func() { f.err = f.write(&f.out) }, func(why any) { f.panicked = misuse{what: fmt.Sprintf("%s panics: %v", freezeWriter, why)} })
 		})
 	})
-	defer timer.Stop()
-	execute()
-	if timer.Stop() {
-		f.after++
-		p.overdue = 0
+	if overdue {
+		p.thaw()
 		return
 	}
-	p.overdue++
-	p.thaw()
+	f.after++
+}
+
+// patience counts the consecutive calls that have been overdue.
+type patience int
+
+// run calls f. If that takes too long, it calls unblock in another goroutine, and returns true.
+func (n *patience) run(f, unblock func()) (overdue bool) {
+	limit := writerPatience
+	if *n >= overdueMax {
+		limit = time.Millisecond
+	}
+	timer := time.AfterFunc(limit, unblock)
+	defer timer.Stop()
+	f()
+	if timer.Stop() {
+		*n = 0
+		return false
+	}
+	*n++
+	return true
 }

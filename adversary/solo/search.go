@@ -256,7 +256,7 @@ func (s *search) late() bool { return time.Now().After(s.until) }
 func (s *search) play(x *trial, script []step) *difference {
 	p, ended := &play{Tester: s.Tester, trial: x, failing: s.diagnosing || s.failed()}, false
 	run := func() { p.conduct(func() { p.run(script) }, len(script)); ended = true }
-	if x.cause == Frozen || x.cause == Abandoned { // these need a timer that fires while Execute waits for a lock
+	if x.cause == Frozen || x.cause == Abandoned || x.cause == viewed { // these need a timer that fires while Execute waits for a lock
 		run()
 	} else {
 		s.onSimulatedClock(func(*testing.T) { run() })
@@ -290,6 +290,9 @@ func (p *play) conduct(run func(), steps int) {
 	}, p.broke)
 	if p.frozen != nil { // Close may wait for the writer
 		guard(p.frozen.run, func(any) {})
+	}
+	if p.held != nil { // and for the view
+		guard(p.releaseView, p.broke)
 	}
 	if p.found != nil && !p.excuses(p.cause) {
 		guard(func() { p.explain(steps) }, func(any) {}) // a state that cannot be read is not shown
@@ -382,7 +385,7 @@ func (p *play) broke(why any) {
 	switch d.method {
 	case "Execute", "Query", "Admit", "AdmitClient":
 		when = " on " + thisOp
-	case "Close", constructor, reopening, freezeWriter:
+	case "Close", constructor, reopening, freezeWriter, viewQuery, viewClose:
 		when = ""
 	}
 	if p.end == 0 {

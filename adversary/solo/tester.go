@@ -33,11 +33,12 @@ type Tester struct {
 	// message.FoundingLevel.
 	Level3 bool
 
-	dirs     []string  // that have not been removed yet
-	overdue  int       // consecutive blocks that have waited for the writer of a snapshot
-	searches int       // calls of Find, each of which takes another zone
-	realTime time.Time // read once in each call of Find, so that its replays see the same time
-	tally    tally
+	dirs      []string  // that have not been removed yet
+	forWriter patience  // of blocks that may wait for the writer of a snapshot
+	forView   patience  // of steps that may wait until a view is closed
+	searches  int       // calls of Find, each of which takes another zone
+	realTime  time.Time // read once in each call of Find, so that its replays see the same time
+	tally     tally
 }
 
 // tally counts the calls of each method, the trials of each cause, and the events below.
@@ -56,6 +57,7 @@ const (
 	replacements  = "replacements" // calls of Restore that have replaced a state
 	refusals      = "refusals"     // calls of Restore that have returned ErrDiscardState
 	lateWriters   = "late writers" // writers of Freeze that began after a further block
+	lateViews     = "late views"   // views that were asked after a further block
 	killsIn       = "kills in "    // followed by the method
 )
 
