@@ -11,7 +11,7 @@ import (
 )
 
 var rules = state.Config{
-	Apply: apply, Query: query, Expire: expire, Migrate: migrate,
+	Apply: apply, Query: query, Expire: expire, Migrate: migrate, ConcurrentQueries: true,
 	AdmitWatcher: func(*state.View, message.PublicKey) error { return nil }, // the events are public
 }
 

@@ -20,6 +20,6 @@ func apply(tx *state.Tx, op pbft.Op) ([]byte, error) { // an error would discard
 
 func query(v *state.View, q pbft.Query) ([]byte, error) { return v.Get(string(q.Data)), nil }
 
-var rules = state.Config{Apply: apply, Query: query}
+var rules = state.Config{Apply: apply, Query: query, ConcurrentQueries: true}
 
 func main() { twothirds.Main(state.Opener(rules)) }
