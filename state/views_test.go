@@ -17,6 +17,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/state"
+	"github.com/twothirds-bft/twothirds/state/statetest"
 	"github.com/twothirds-bft/twothirds/state/table"
 )
 
@@ -134,10 +135,10 @@ func TestQueryEndsAtItsNextRead(t *testing.T) {
 
 func TestViewHasTheLimitOfQuery(t *testing.T) {
 	s := newViewed(t, func(v *state.View) []byte {
-		readTimes(v, "long", state.ReadBytesMax/state.ValueMax)
+		readTimes(v, "key", state.ReadEntriesMax+1)
 		return nil
 	})
-	require.NoError(t, s.do(func(tx *state.Tx) { tx.Set("long", make([]byte, state.ValueMax)) }))
+	require.NoError(t, s.do(func(*state.Tx) {}))
 	_, want := s.Query(pbft.Query{Client: viewer})
 	require.Error(t, want)
 
@@ -151,7 +152,7 @@ func TestViewKnowsTheTrial(t *testing.T) {
 	s := newViewed(t, nil)
 	_, err := s.tryVersions()
 	require.NoError(t, err)
-	query := []byte(storequery.Nonce(viewer))
+	query := []byte(storequery.Nonce(statetest.Key("ann").Public()))
 
 	answer, err := s.openView(t).Query(t.Context(), viewer, query)
 

@@ -89,7 +89,7 @@ func TestCorrectViewsPassAndAreClosed(t *testing.T) {
 
 // The writer of bbolt waits for its readers when the file grows.
 func TestExecuteMayWaitForViews(t *testing.T) {
-	longtest.Only(t)
+	longtest.Slow(t)
 	x := testerOfViews(t, func(h *gallery) seatView {
 		h.readers.RLock()
 		return seatView{func() map[string]string { return h.Seats }, func() error { h.readers.RUnlock(); return nil }}
