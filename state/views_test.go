@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/internal/base/extension"
 	"github.com/twothirds-bft/twothirds/internal/base/storequery"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
@@ -231,6 +232,24 @@ func TestViewOfAClosedStoreAborts(t *testing.T) {
 	require.NoError(t, s.Close())
 
 	require.ErrorIs(t, abortOf(func() { askView(t, v) }), fs.ErrClosed)
+}
+
+func TestAdversaryTriesTheViewsOfAStore(t *testing.T) {
+	rules := state.Config{
+		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
+			tx.Set("last", op.Data)
+			return nil, nil
+		},
+		Query:             func(v *state.View, _ pbft.Query) ([]byte, error) { return v.Get("last"), nil },
+		ConcurrentQueries: true,
+	}
+	x := &solo.Tester{Test: t, Open: func(string) (pbft.Application, error) { return rules.Open(statedb.InMemory) }}
+	blocks := [][]solo.Op{{{Data: []byte("?"), Query: true}, {Data: []byte("a")}}, {{Data: []byte("b")}}}
+
+	require.Nil(t, x.Find(blocks, 0))
+
+	tested, _ := x.Summary()
+	require.Regexp(t, `Viewer \([1-9]\d* View\)`, tested[0])
 }
 
 // abortOf returns the cause with which f stops the replica, or nil.

@@ -13,9 +13,7 @@ import (
 
 	"github.com/twothirds-bft/twothirds/adversary/solo"
 	"github.com/twothirds-bft/twothirds/internal/dev/longtest"
-	"github.com/twothirds-bft/twothirds/internal/store/statedb"
 	"github.com/twothirds-bft/twothirds/pbft"
-	"github.com/twothirds-bft/twothirds/state"
 )
 
 // gallery is a hall with the views that its function makes.
@@ -159,21 +157,4 @@ func TestViewFaultsAreNamed(t *testing.T) {
 			require.Regexp(t, x.text, strings.Join(strings.Fields(f.Text), " "))
 		})
 	}
-}
-
-func TestViewsOfAStoreAreTried(t *testing.T) {
-	rules := state.Config{
-		Apply: func(tx *state.Tx, op pbft.Op) ([]byte, error) {
-			tx.Set("last", op.Data)
-			return nil, nil
-		},
-		Query:             func(v *state.View, _ pbft.Query) ([]byte, error) { return v.Get("last"), nil },
-		ConcurrentQueries: true,
-	}
-	x := &solo.Tester{Test: t, Open: func(string) (pbft.Application, error) { return rules.Open(statedb.InMemory) }}
-
-	require.Nil(t, x.Find(aheadOfBlocks(), 0))
-
-	tested, _ := x.Summary()
-	require.Regexp(t, `Viewer \([1-9]\d* View\)`, tested[0])
 }
