@@ -232,7 +232,8 @@ func (s *viewer) finish(v *reads.View, answered bool) {
 func (s *viewer) review() {
 	h := s.h
 	now := h.now()
-	for _, j := range s.Review(now) {
+	late := clock.Duration(h.at%2) * reads.ReviewPause // every second replica is short of processors
+	for _, j := range s.Review(now, late) {
 		h.w.Sometimes(querySkipped, true)
 		h.reply(j.Request, *j.Reply)
 	}

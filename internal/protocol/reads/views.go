@@ -53,6 +53,7 @@ type Views struct {
 	slow  Queue // READs that wait to become long
 	favor bool  // the next turn is for the own process or a light client
 	wary  bool  // the last job took so long that it pays to check whether the next one's client has left
+	pace  pace
 
 	spent, heavy share.Accounts[message.PublicKey] // the time of all jobs, and of those over turnMax
 
@@ -88,10 +89,13 @@ type Job struct {
 	Client message.PublicKey
 	// Read is nil for a request, unless that holds a certified READ (spec Q7).
 	Read *message.Read
-	// These are nil for a READ. Reply has only empty answers at first. The driver must send it, even if the job is interrupted
-	// or skipped.
+	// These are nil for a READ. Reply has only empty answers at first. The driver must send it, even if the job is interrupted.
 	Request *message.Request
 	Reply   *message.Reply
+
+	// Sending is the time that the driver has taken to send the answers. It is not charged, because the kernel tends to pause a
+	// process there.
+	Sending clock.Duration
 
 	// Interrupted says why the job must end, and since when. What its running query returns depends on time, and must not be sent.
 	Interrupted Interruption
@@ -114,7 +118,9 @@ const (
 )
 
 // NewViews returns a Views without jobs. The driver must call SetPoint and Executed before Add.
-func NewViews(cfg ViewsConfig) *Views { return &Views{cfg: cfg} }
+func NewViews(cfg ViewsConfig) *Views {
+	return &Views{cfg: cfg, pace: pace{views: cfg.Limit, clients: make(map[message.PublicKey]debtor)}}
+}
 
 // SetPoint is Queue.SetPoint.
 func (s *Views) SetPoint(point Point) { s.queue.SetPoint(point) }
@@ -185,6 +191,7 @@ func (s *Views) BeginBlock() (idle []*View) {
 	idle = s.idle
 	s.idle = nil
 	s.inBlock = true
+	s.pace.blocks = true
 	s.quota = s.queue.Ready()
 	return idle
 }
@@ -200,7 +207,7 @@ func (s *Views) Wanted() bool {
 	if s.inBlock || s.open[forReads] == s.cfg.Limit {
 		return false
 	}
-	return s.queue.Ready() > 0 || s.seekSlow()
+	return s.queue.seek(s.mayRead) || s.seekSlow()
 }
 
 // Open takes a new view of the last block, and reports whether it has a job. If not, the driver must close it.
@@ -243,6 +250,9 @@ func (s *Views) next() (p *Pending, long bool) {
 	if !s.inBlock && s.seekSlow() {
 		return s.slow.Next(), true
 	}
+	if !s.queue.seek(s.mayRead) {
+		return nil, false
+	}
 	s.favorTurn()
 	return s.queue.Next(), false
 }
@@ -255,20 +265,21 @@ func (s *Views) start(v *View, j *Job, now clock.Instant) {
 
 // seekSlow gives the turn of the second queue to a client that may have another long job, and reports whether there is one.
 func (s *Views) seekSlow() bool {
-	return s.slow.seek(func(client message.PublicKey) bool { return s.mayBeLong(client, forReads) })
+	return s.slow.seek(func(client message.PublicKey) bool { return s.mayRead(client) && s.mayBeLong(client, forReads) })
 }
 
 func (s *Views) favorTurn() {
-	if s.queue.Ready() == 0 {
-		return
-	}
 	s.favor = !s.favor
 	if s.favor && !s.queue.seek(func(client message.PublicKey) bool { return client == s.cfg.Own }) {
-		s.queue.seek(s.isLight)
+		s.queue.seek(func(client message.PublicKey) bool { return s.isLight(client) && s.mayRead(client) })
 	}
 }
 
 func (s *Views) isLight(client message.PublicKey) bool { return s.heavy.Of(client) <= lightWork }
+
+func (s *Views) mayRead(client message.PublicKey) bool {
+	return !s.pace.rests(client)
+}
 
 func (s *Views) mayBeLong(client message.PublicKey, kind int) bool {
 	var all, own int
@@ -316,13 +327,16 @@ func (s *Views) Finish(v *View, answered bool, now clock.Instant) (mustClose boo
 }
 
 func (s *Views) charge(j *Job, now clock.Instant) {
-	took := now.Sub(j.began)
-	s.wary = took > clock.Millisecond
+	took := now.Sub(j.began) - j.Sending
+	s.wary = took > freeTime
 	s.spent.Age(now)
 	s.spent.Add(j.Client, took.Microseconds())
 	if took > turnMax {
 		s.heavy.Age(now)
 		s.heavy.Add(j.Client, took.Microseconds())
+	}
+	if j.Client != s.cfg.Own {
+		s.pace.charge(j, took, now)
 	}
 }
 
@@ -338,8 +352,10 @@ func (s *Views) postpone(old *Pending) {
 func (s *Views) Closed(v *View) { s.open[v.kind]-- }
 
 // Review interrupts the jobs that must end, and returns the ordered ones that were skipped. An earlier reply to those would let
-// their clients order them again in a tight loop.
-func (s *Views) Review(now clock.Instant) (skipped []*Job) {
+// their clients order them again in a tight loop. late is by how much the driver's timer has missed ReviewPause. READs may be
+// wanted afterwards.
+func (s *Views) Review(now clock.Instant, late clock.Duration) (skipped []*Job) {
+	s.pace.review(now, late)
 	for _, v := range s.busy {
 		if now.Sub(v.opened) >= shortTime {
 			s.skipped = append(s.skipped, v.waiting...)
@@ -359,7 +375,7 @@ func (s *Views) Review(now clock.Instant) (skipped []*Job) {
 			s.interrupt(v, Displaced, now)
 		}
 	}
-	skipped = s.skipped
+	skipped = slices.DeleteFunc(s.skipped, func(j *Job) bool { return s.pace.rests(j.Client) })
 	s.skipped = nil
 	return skipped
 }
@@ -380,7 +396,9 @@ func (s *Views) interrupt(v *View, why Interruption, now clock.Instant) {
 func (s *Views) Busy() []*View { return s.busy }
 
 // NeedsReview reports whether the driver must go on calling Review.
-func (s *Views) NeedsReview() bool { return len(s.busy)+len(s.ordered)+len(s.skipped) > 0 }
+func (s *Views) NeedsReview() bool {
+	return len(s.busy)+len(s.ordered)+len(s.skipped)+s.queue.Ready()+s.slow.Ready()+len(s.pace.clients) > 0
+}
 
 // Status returns the number of open views, the number of READs that wait only for a view, and the age of the oldest running job.
 func (s *Views) Status(now clock.Instant) (open, waiting int, longest clock.Duration) {
@@ -394,11 +412,12 @@ func (s *Views) Status(now clock.Instant) (open, waiting int, longest clock.Dura
 func (s *Views) Order(j *Job) { s.ordered = append(s.ordered, j) }
 
 // Holds reports whether a request of queries runs or waits to run. A copy of it must not be answered as forgotten meanwhile, or
-// its client would begin again, and a slow query would never end.
+// its client would begin again, and a slow query would never end. It also holds all requests of a client that rests, because
+// that client's attempts would only fill the blocks.
 func (s *Views) Holds(q *message.Request) bool {
 	same := func(j *Job) bool { return j.is(q.Client, q.Number, true) && j.Request.Session == q.Session }
 	has := func(v *View) bool { return same(v.Job) || slices.ContainsFunc(v.waiting, same) }
-	return slices.ContainsFunc(s.busy, has) || slices.ContainsFunc(s.ordered, same)
+	return s.pace.rests(q.Client) || slices.ContainsFunc(s.busy, has) || slices.ContainsFunc(s.ordered, same)
 }
 
 // WantedForOrdered is called after a block, and reports whether the driver must open a view and call OpenOrdered.
@@ -410,7 +429,9 @@ func (s *Views) WantedForOrdered(now clock.Instant) bool {
 	s.heavy.Age(now)
 	slices.SortStableFunc(s.ordered, func(a, b *Job) int { return cmp.Compare(s.spent.Of(a.Client), s.spent.Of(b.Client)) })
 	free := s.cfg.Limit - s.open[forOrdered]
-	s.ordered = s.skip(s.ordered, func(j *Job) bool { return free == 0 || free == 1 && !s.isLight(j.Client) })
+	s.ordered = s.skip(s.ordered, func(j *Job) bool {
+		return free == 0 || free == 1 && !s.isLight(j.Client) || s.pace.rests(j.Client)
+	})
 	return len(s.ordered) > 0
 }
 
@@ -426,6 +447,10 @@ func (s *Views) OpenOrdered(v *View, now clock.Instant) bool {
 }
 
 func (s *Views) assignOrdered(v *View, now clock.Instant) bool {
+	for len(v.waiting) > 0 && s.pace.rests(v.waiting[0].Client) {
+		s.skipped = append(s.skipped, v.waiting[0])
+		v.waiting = v.waiting[1:]
+	}
 	if len(v.waiting) == 0 {
 		return false
 	}

@@ -21,6 +21,7 @@ type stage struct {
 	*Views
 
 	now      clock.Instant
+	late     clock.Duration // each review
 	seq      message.Seq
 	gone     message.PublicKey // a client without a link
 	starts   map[uint64]int    // by ID
@@ -85,7 +86,7 @@ func (s *stage) block(clients []int, takes ...clock.Duration) {
 func (s *stage) pass(d clock.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); {
 		s.now = s.now.Add(ReviewPause)
-		for _, j := range s.Review(s.now) {
+		for _, j := range s.Review(s.now, s.late) {
 			s.skipped = append(s.skipped, idOf(j))
 		}
 		for _, v := range slices.Clone(s.Busy()) {
@@ -317,7 +318,7 @@ func TestOrderedQueriesShareAView(t *testing.T) {
 }
 
 // Keys that order an endless query in every block hold three views, and get the last one only while they are light. A client
-// with many short queries stays light (spec Q8).
+// with short queries stays light (spec Q8).
 func TestLastOrderedViewIsForLightClients(t *testing.T) {
 	s := newStage()
 	for i := range 100 {
@@ -334,4 +335,77 @@ func TestLastOrderedViewIsForLightClients(t *testing.T) {
 	require.Equal(t, []uint64{1}, s.answered)
 	require.Contains(t, s.skipped, uint64(endless))
 	require.Equal(t, 3, s.opened())
+}
+
+// strain executes blocks for some time, in which each of the clients keeps sending READs that take one ReviewPause. It returns how
+// many of them were answered.
+func (s *stage) strain(d clock.Duration, blocks bool, clients int) int {
+	s.answered = nil
+	for range d / ReviewPause {
+		for client := range clients {
+			s.read(client, ReviewPause)
+		}
+		if blocks {
+			s.block(nil)
+		}
+		s.pass(ReviewPause)
+	}
+	return len(s.answered)
+}
+
+// While blocks are executed and the timers are late, costly jobs get a sixteenth of the views' time, however many keys send them.
+// Otherwise they get all of it (spec Q8).
+func TestCostlyClientsRestUnderStrain(t *testing.T) {
+	for name, tc := range map[string]struct {
+		late    clock.Duration
+		blocks  bool
+		clients int
+		want    int
+	}{
+		"four keys":      {5 * clock.Millisecond, true, 4, 278},
+		"32 keys":        {5 * clock.Millisecond, true, 32, 278},
+		"without blocks": {5 * clock.Millisecond, false, 4, 4000},
+		"punctual":       {0, true, 4, 4000},
+	} {
+		s := newStage()
+		s.late = tc.late
+		s.strain(5*clock.Second, tc.blocks, tc.clients)
+
+		answered := s.strain(20*clock.Second, tc.blocks, tc.clients)
+
+		require.InEpsilon(t, tc.want, answered, 0.1, name)
+	}
+}
+
+// A client that rests gets no reply to its ordered queries, and the others do not wait for it. The rest ends with the strain
+// (spec Q8).
+func TestRestConcernsOnlyItsClient(t *testing.T) {
+	s := newStage()
+	s.late = 5 * clock.Millisecond
+	for !s.pace.rests(key(0)) {
+		s.strain(ReviewPause, true, 32)
+	}
+	s.pass(shortTime)
+	s.answered = nil
+
+	s.block([]int{0, 100}, 1, 2)
+	s.pass(3 * ReviewPause)
+
+	require.Contains(t, s.answered, uint64(2))
+	require.NotContains(t, append(s.answered, s.skipped...), uint64(1))
+	require.True(t, s.Holds(&message.Request{Client: key(0)}))
+	s.pass(strainLife + ReviewPause)
+	require.False(t, s.Holds(&message.Request{Client: key(0)}))
+	require.False(t, s.NeedsReview())
+}
+
+// Single slow jobs, as the pauses of a process cause them, cost their client nothing (spec Q8).
+func TestPausesAreNotCharged(t *testing.T) {
+	s := newStage()
+	s.pace.strained = s.now.Add(clock.Second)
+	for i := range 1000 {
+		s.pace.charge(&Job{Client: key(0), Read: &message.Read{Queries: [][]byte{nil}}}, clock.Duration(i%2)*shortTime, s.now)
+	}
+
+	require.Equal(t, s.now, s.pace.clients[key(0)].paid)
 }

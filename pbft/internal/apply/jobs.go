@@ -121,8 +121,10 @@ func (r *reader) run(v *view, j *reads.Job) (answered bool, own *outcome) {
 		j.Reply.Result = reads.EvaluateOrdered(j.Request.Queries(), answer, more)
 	}
 	if j.Request != nil {
+		began := x.Clock.Now()
 		r.replies.Add(j.Request, *j.Reply, 0)
 		r.replies.Flush()
+		j.Sending = x.Clock.Now().Sub(began)
 	}
 	return answered, nil
 }
@@ -137,7 +139,11 @@ func (r *reader) answerRead(v *view, j *reads.Job, answer func([]byte) []byte, m
 	if j.Request == nil { // countQueries has counted the others
 		r.x.countReads(j.Read.Stale, len(list))
 	}
+	began := r.x.Clock.Now()
 	r.x.attester.signAndSend(j.Client, &message.Answers{ID: j.Read.ID, Seq: v.Seq, Ordered: v.orders, List: list}, toSign)
+	if len(toSign) == 0 { // signatures are charged
+		j.Sending = r.x.Clock.Now().Sub(began)
+	}
 	return true
 }
 
