@@ -51,10 +51,10 @@ var (
 	rejections  = replicaMetrics.add(counter, "rejected_requests_total", "Requests rejected, by reason: busy, application, session_expired, sessions_full or outside_window.", "reason")
 	busy        = replicaMetrics.add(gauge, "application_busy_seconds", "Time that the application has spent in its current call.")
 
-	viewsOpen    = replicaMetrics.add(gauge, "query_views", "Open views of the application's state.")
+	viewsOpen    = replicaMetrics.add(gauge, "query_views", "Open state views.")
 	viewsAwaited = replicaMetrics.add(gauge, "waiting_reads", "Reads that wait for a view.")
-	longestQuery = replicaMetrics.add(gauge, "longest_query_seconds", "Age of the oldest query that runs on a view.")
-	interrupted  = replicaMetrics.add(counter, "interrupted_queries_total", "Queries on views that were interrupted, by cause: caller_left, timeout or displaced.", "cause")
+	longestQuery = replicaMetrics.add(gauge, "longest_query_seconds", "Age of the oldest query on a view.")
+	interrupted  = replicaMetrics.add(counter, "interrupted_queries_total", "Interrupted queries, by cause: caller_left, timeout or displaced.", "cause")
 
 	sessions    = replicaMetrics.add(gauge, "sessions", "Sessions in the session table, including those of members.")
 	sessionsMax = replicaMetrics.add(gauge, "sessions_limit", "Client sessions that the session table can hold.")
