@@ -80,7 +80,7 @@ func (m *Member) replace(r *pbft.Replica) {
 }
 
 // Replica returns the newest replica, for its other methods and for [Reload]. It is never nil, but it has stopped while
-// the member restarts, so call Replica for each use. Closing it stops the member.
+// the member restarts, so call Replica for each use. To stop the member, call [Member.Close].
 func (m *Member) Replica() *pbft.Replica { return m.current.Load().replica }
 
 // Submit is like [pbft.Replica.Submit], but waits while the member restarts. It never executes op twice: if op was in

@@ -20,10 +20,14 @@ func (c *Caller) Timeout(tries int) clock.Duration { return c.retryTimeout(tries
 // WrongGenesis returns an error while f+1 members have another genesis.
 func (c *Caller) WrongGenesis() error { return c.wrongGenesis }
 
-// AbandonedQueries reports whether x is an unsettled request of queries for which no caller waits.
-func (x *Call) AbandonedQueries() bool {
+// AbandonQueries reports whether x is an unsettled request of queries for which no caller waits. It does so only once.
+func (x *Call) AbandonQueries() bool {
 	awaited := slices.ContainsFunc(x.ops, func(o *Op) bool { return !o.abandoned })
-	return x.req.Type == message.RequestQuery && !x.Ended() && !awaited
+	if x.req.Type != message.RequestQuery || x.Ended() || awaited || x.unwanted {
+		return false
+	}
+	x.unwanted = true
+	return true
 }
 
 // Repeatable reports whether an ordered read that has ended with err may succeed if it is ordered again. Replicas do

@@ -21,6 +21,8 @@ const (
 	restAfter = 3 * clock.Second
 	// restMax bounds the debt for one job, however many clients there are.
 	restMax = 5 * clock.Second
+	// debtLife is how long an account is kept after it is paid. It outlasts a job, or the next one would count as the first.
+	debtLife = 40 * clock.Second
 )
 
 // pace keeps costly queries from taking the processors that blocks need (spec Q8). Go has no priorities, and a process may get
@@ -30,36 +32,48 @@ const (
 // its client into debt, which time pays off. The pauses of such a process also make about one cheap job in ten slow. So a job is
 // charged no more than its client's previous one has cost.
 type pace struct {
-	views   int
-	clients map[message.PublicKey]debtor // empty unless the processors are short
+	views int
+	debts map[account]debt // of the clients with costly jobs; empty unless the processors are short
 
 	now      clock.Instant // of the last review
 	blocks   bool          // one has been executed since then
 	strained clock.Instant // until then the processors count as short
 }
 
-type debtor struct {
-	paid clock.Instant  // when its debt will be paid
-	last clock.Duration // by how much its last job has exceeded the free time
+// account separates the kinds of a client's jobs. Its READs wait for the end of a rest, and would leave nothing to its ordered
+// queries, which cannot.
+type account struct {
+	client message.PublicKey
+	kind   int
 }
 
-func (p *pace) rests(client message.PublicKey) bool {
-	return len(p.clients) > 0 && p.clients[client].paid.After(p.now.Add(restAfter))
+type debt struct {
+	paid clock.Instant  // when it will be paid
+	last clock.Duration // by how much the last job has exceeded the free time
 }
 
-func (p *pace) charge(j *Job, took clock.Duration, now clock.Instant) {
+func (p *pace) rests(client message.PublicKey, kind int) bool {
+	return len(p.debts) > 0 && p.debts[account{client, kind}].paid.After(p.now.Add(restAfter))
+}
+
+func (p *pace) charge(j *Job, kind int, took clock.Duration, now clock.Instant) {
 	if !now.Before(p.strained) {
 		return
 	}
-	d := p.clients[j.Client]
-	if d.paid.Before(now) {
+	a := account{j.Client, kind}
+	d := p.debts[a]
+	excess := max(took-freeTime*clock.Duration(min(j.queries(), freeQueries)), 0)
+	if !d.paid.After(now) {
+		if excess == 0 { // cheap clients must not shrink the share of the others
+			delete(p.debts, a)
+			return
+		}
 		d.paid = now
 	}
-	excess := max(took-freeTime*clock.Duration(min(j.queries(), freeQueries)), 0)
-	debt := min(excess, d.last) * restFactor / clock.Duration(p.views) * clock.Duration(len(p.clients))
-	d.paid = d.paid.Add(min(debt, restMax))
+	cost := min(excess, d.last) * restFactor / clock.Duration(p.views) * clock.Duration(len(p.debts))
+	d.paid = d.paid.Add(min(cost, restMax))
 	d.last = excess
-	p.clients[j.Client] = d
+	p.debts[a] = d
 }
 
 func (j *Job) queries() int {
@@ -69,14 +83,14 @@ func (j *Job) queries() int {
 	return len(j.Request.Queries())
 }
 
-// review takes the delay of a review. A client counts among those that share the time until strainLife after its debt is paid.
+// review takes the delay of a review.
 func (p *pace) review(now clock.Instant, late clock.Duration) {
 	if late > strainedAfter && p.blocks {
 		p.strained = now.Add(strainLife)
 	}
 	p.now = now
 	p.blocks = false
-	maps.DeleteFunc(p.clients, func(_ message.PublicKey, d debtor) bool {
-		return now.After(p.strained) || now.Sub(d.paid) > strainLife
+	maps.DeleteFunc(p.debts, func(_ account, d debt) bool {
+		return now.After(p.strained) || now.Sub(d.paid) > debtLife
 	})
 }

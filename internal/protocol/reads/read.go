@@ -42,6 +42,7 @@ type Read struct {
 	lacksBody bool // enough members have agreed on a hash, and none has sent its body
 	rounds    int  // that have ended without an accepted answer
 	batch     *batch
+	group     uint64  // see Reader.regroup
 	heard     []heard // of the current and the previous round
 	inline    [4]heard
 	lastRound clock.Duration // from its first transmission to its end
@@ -63,7 +64,7 @@ func (x *Read) Outcome() Outcome { return x.outcome }
 func (x *Read) Answer() []byte { return x.answer }
 
 // shares reports whether two reads of a lane can be sent in one message.
-func (x *Read) shares(y *Read) bool { return slices.Equal(x.From, y.From) }
+func (x *Read) shares(y *Read) bool { return slices.Equal(x.From, y.From) && x.group == y.group }
 
 // plain reports whether a read is linearizable and needs no proof, so that the driver can order its query instead (spec Q3).
 func (x *Read) plain() bool { return !x.Stale && x.Certification == nil }

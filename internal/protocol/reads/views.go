@@ -46,7 +46,8 @@ type ViewsConfig struct {
 //
 // Clients take turns. Every second turn goes to this replica's own process or else to a light client, which is one that has
 // had no job of over 16 ms in the last few seconds. The ordered queries of a block run in the order of their clients' recent time,
-// and the last view for them is only for light clients. An ordered query cannot wait for a later view, so it is skipped instead, and its client reads again.
+// and the last view for them is only for light clients. An ordered query cannot wait for a later view, so it is skipped instead,
+// and its client reads again. While the processors are short, clients with costly jobs also rest (pace.go).
 type Views struct {
 	cfg   ViewsConfig
 	queue Queue // READs that have not run
@@ -119,7 +120,7 @@ const (
 
 // NewViews returns a Views without jobs. The driver must call SetPoint and Executed before Add.
 func NewViews(cfg ViewsConfig) *Views {
-	return &Views{cfg: cfg, pace: pace{views: cfg.Limit, clients: make(map[message.PublicKey]debtor)}}
+	return &Views{cfg: cfg, pace: pace{views: cfg.Limit, debts: make(map[account]debt)}}
 }
 
 // SetPoint is Queue.SetPoint.
@@ -277,9 +278,7 @@ func (s *Views) favorTurn() {
 
 func (s *Views) isLight(client message.PublicKey) bool { return s.heavy.Of(client) <= lightWork }
 
-func (s *Views) mayRead(client message.PublicKey) bool {
-	return !s.pace.rests(client)
-}
+func (s *Views) mayRead(client message.PublicKey) bool { return !s.pace.rests(client, forReads) }
 
 func (s *Views) mayBeLong(client message.PublicKey, kind int) bool {
 	var all, own int
@@ -307,7 +306,7 @@ func (s *Views) Finish(v *View, answered bool, now clock.Instant) (mustClose boo
 	j := v.Job
 	v.Job = nil
 	s.busy = without(s.busy, v)
-	s.charge(j, now)
+	s.charge(j, v.kind, now)
 	if v.kind == forOrdered {
 		return !s.assignOrdered(v, now)
 	}
@@ -326,7 +325,7 @@ func (s *Views) Finish(v *View, answered bool, now clock.Instant) (mustClose boo
 	return false
 }
 
-func (s *Views) charge(j *Job, now clock.Instant) {
+func (s *Views) charge(j *Job, kind int, now clock.Instant) {
 	took := now.Sub(j.began) - j.Sending
 	s.wary = took > freeTime
 	s.spent.Age(now)
@@ -336,7 +335,7 @@ func (s *Views) charge(j *Job, now clock.Instant) {
 		s.heavy.Add(j.Client, took.Microseconds())
 	}
 	if j.Client != s.cfg.Own {
-		s.pace.charge(j, took, now)
+		s.pace.charge(j, kind, took, now)
 	}
 }
 
@@ -375,7 +374,7 @@ func (s *Views) Review(now clock.Instant, late clock.Duration) (skipped []*Job) 
 			s.interrupt(v, Displaced, now)
 		}
 	}
-	skipped = slices.DeleteFunc(s.skipped, func(j *Job) bool { return s.pace.rests(j.Client) })
+	skipped = slices.DeleteFunc(s.skipped, func(j *Job) bool { return s.pace.rests(j.Client, forOrdered) })
 	s.skipped = nil
 	return skipped
 }
@@ -397,7 +396,7 @@ func (s *Views) Busy() []*View { return s.busy }
 
 // NeedsReview reports whether the driver must go on calling Review.
 func (s *Views) NeedsReview() bool {
-	return len(s.busy)+len(s.ordered)+len(s.skipped)+s.queue.Ready()+s.slow.Ready()+len(s.pace.clients) > 0
+	return len(s.busy)+len(s.ordered)+len(s.skipped)+s.queue.Ready()+s.slow.Ready()+len(s.pace.debts) > 0
 }
 
 // Status returns the number of open views, the number of READs that wait only for a view, and the age of the oldest running job.
@@ -417,7 +416,7 @@ func (s *Views) Order(j *Job) { s.ordered = append(s.ordered, j) }
 func (s *Views) Holds(q *message.Request) bool {
 	same := func(j *Job) bool { return j.is(q.Client, q.Number, true) && j.Request.Session == q.Session }
 	has := func(v *View) bool { return same(v.Job) || slices.ContainsFunc(v.waiting, same) }
-	return s.pace.rests(q.Client) || slices.ContainsFunc(s.busy, has) || slices.ContainsFunc(s.ordered, same)
+	return s.pace.rests(q.Client, forOrdered) || slices.ContainsFunc(s.busy, has) || slices.ContainsFunc(s.ordered, same)
 }
 
 // WantedForOrdered is called after a block, and reports whether the driver must open a view and call OpenOrdered.
@@ -430,7 +429,7 @@ func (s *Views) WantedForOrdered(now clock.Instant) bool {
 	slices.SortStableFunc(s.ordered, func(a, b *Job) int { return cmp.Compare(s.spent.Of(a.Client), s.spent.Of(b.Client)) })
 	free := s.cfg.Limit - s.open[forOrdered]
 	s.ordered = s.skip(s.ordered, func(j *Job) bool {
-		return free == 0 || free == 1 && !s.isLight(j.Client) || s.pace.rests(j.Client)
+		return free == 0 || free == 1 && !s.isLight(j.Client) || s.pace.rests(j.Client, forOrdered)
 	})
 	return len(s.ordered) > 0
 }
@@ -447,7 +446,7 @@ func (s *Views) OpenOrdered(v *View, now clock.Instant) bool {
 }
 
 func (s *Views) assignOrdered(v *View, now clock.Instant) bool {
-	for len(v.waiting) > 0 && s.pace.rests(v.waiting[0].Client) {
+	for len(v.waiting) > 0 && s.pace.rests(v.waiting[0].Client, forOrdered) {
 		s.skipped = append(s.skipped, v.waiting[0])
 		v.waiting = v.waiting[1:]
 	}

@@ -327,7 +327,7 @@ func TestLastOrderedViewIsForLightClients(t *testing.T) {
 		require.LessOrEqual(t, s.opened(), 4)
 	}
 	require.Equal(t, 3, s.opened())
-	s.charge(&Job{Client: key(100), began: s.now.Add(-turnMax)}, s.now)
+	s.charge(&Job{Client: key(100), began: s.now.Add(-turnMax)}, forReads, s.now)
 
 	s.block([]int{4, 100}, endless, 1)
 	s.pass(ReviewPause)
@@ -382,8 +382,13 @@ func TestCostlyClientsRestUnderStrain(t *testing.T) {
 func TestRestConcernsOnlyItsClient(t *testing.T) {
 	s := newStage()
 	s.late = 5 * clock.Millisecond
-	for !s.pace.rests(key(0)) {
+	for !s.pace.rests(key(0), forReads) {
 		s.strain(ReviewPause, true, 32)
+	}
+	require.False(t, s.Holds(&message.Request{Client: key(0)}), "its READs do not count against its ordered queries")
+	for !s.pace.rests(key(0), forOrdered) {
+		s.block([]int{0}, 3*ReviewPause)
+		s.pass(3 * ReviewPause)
 	}
 	s.pass(shortTime)
 	s.answered = nil
@@ -399,13 +404,24 @@ func TestRestConcernsOnlyItsClient(t *testing.T) {
 	require.False(t, s.NeedsReview())
 }
 
-// Single slow jobs, as the pauses of a process cause them, cost their client nothing (spec Q8).
-func TestPausesAreNotCharged(t *testing.T) {
+// Single slow jobs, as the pauses of a process cause them, cost their client nothing, and cheap clients do not raise the price of
+// the others' jobs. Jobs that each take several seconds are charged (spec Q8).
+func TestWhatIsCharged(t *testing.T) {
 	s := newStage()
-	s.pace.strained = s.now.Add(clock.Second)
+	charge := func(client int, took clock.Duration) {
+		s.pace.blocks = true
+		s.pace.review(s.now, ReviewPause)
+		s.pace.charge(&Job{Client: key(client), Read: &message.Read{Queries: [][]byte{nil}}}, forReads, took, s.now)
+	}
 	for i := range 1000 {
-		s.pace.charge(&Job{Client: key(0), Read: &message.Read{Queries: [][]byte{nil}}}, clock.Duration(i%2)*shortTime, s.now)
+		charge(i/4, clock.Duration(1-i%2)*shortTime)
+	}
+	require.Empty(t, s.pace.debts)
+
+	for range 2 {
+		s.now = s.now.Add(10 * clock.Second)
+		charge(0, 10*clock.Second)
 	}
 
-	require.Equal(t, s.now, s.pace.clients[key(0)].paid)
+	require.True(t, s.pace.rests(key(0), forReads))
 }
