@@ -18,7 +18,7 @@ const secret = "ada@example.com"
 // ownTexts are the fields whose texts the engine makes without the application and without operations.
 var ownTexts = []string{
 	"Cluster", "Kind", "Role", "Key", "Address", "Timeout", "Waiting", "Condition", "Addr", "Dialled", "Wrong", "ViewWhy",
-	"State", "Clock", "Time", "Learner", "Floor", "Differ", "Left",
+	"State", "Clock", "Time", "Learner", "Floor", "Differ", "Left", "Longest",
 }
 
 // fill puts the secret into all other texts, at any depth.
