@@ -6,9 +6,10 @@ import (
 )
 
 const (
-	// RoundPause is the least average time between two rounds of a Barrier, after a burst of RoundBurst's worth of them. The
-	// members' allowance for its questions is larger (spec D6).
+	// RoundPause is the least average time between two rounds of a Barrier. The members' allowance for its questions is larger
+	// (spec D6).
 	RoundPause = 100 * clock.Microsecond
+	// RoundBurst is by how much the rounds may be ahead of that pace.
 	RoundBurst = 100 * clock.Millisecond
 
 	// barrierPatience is the time after which a question counts as unanswered, and a round also orders a request.
@@ -28,7 +29,7 @@ const (
 // of release 0.9 do not know the question. So a round that takes long also orders an empty request of queries. Its block
 // follows all that were decided before the round, so its execution ends the round too.
 //
-// A member has at most one question to answer, and an unanswered one is repeated with exponential backoff. A slow member
+// A member gets no new question until it has answered the last one, which is repeated with exponential backoff. A slow member
 // thus gets no backlog, and one of release 0.9 few frames that it must refuse.
 //
 // The driver calls Output after any other method, and at the time that the last Output has named.
