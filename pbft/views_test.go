@@ -230,6 +230,7 @@ func TestSlowQueryOfAQuerierRunsOnce(t *testing.T) {
 
 		_, err = cl.Read(t.Context(), []byte("8s"))
 		require.NoError(t, err)
+		later(time.Minute)
 		_, err = cl.Read(within(t, time.Second), []byte("8s"))
 		require.ErrorContains(t, err, "the query may be slow")
 
