@@ -287,7 +287,10 @@ func (c *config) generate(src Source) Scenario {
 
 // engineOnly lists the faults that make runs longer, but show an application nothing that other faults do not. For
 // example, the simulator makes up the events that its clients watch.
-var engineOnly = []string{"mend", "goals", "slow-primary", "watch", "dispersal", "proofs", "pools", "session-flood", "lag", "forger", "member-reads", "query-views"}
+var engineOnly = []string{
+	"mend", "goals", "slow-primary", "watch", "dispersal", "proofs", "pools", "session-flood", "lag", "forger", "member-reads", "query-views",
+	"calls", "wrap", "real-log", "accomplice",
+}
 
 // options returns the generator's options for one cluster size, without the faults that cannot test the application.
 func (c *config) options(replicas int) sim.Options {

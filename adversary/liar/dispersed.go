@@ -29,11 +29,11 @@ func showingBodies(e *Env, b *Behaviour) Sender {
 	}
 	lie := b.New(e)
 	return func(to message.ReplicaID, m message.Message) {
-		p, ok := m.(*message.Piece)
-		if !ok || p.Epoch != e.Members().Epoch() || e.Members().Primary(p.View) != e.Self {
+		if !e.disperses(m) {
 			lie(to, m)
 			return
 		}
+		p := m.(*message.Piece)
 		if p.Index == 0 {
 			*d = dispersed{}
 		}

@@ -35,26 +35,49 @@ func newGeneralForger(e *Env) Sender {
 		}
 		return false
 	})
+	disperse := withAllPieces(e, f.forgePieces)
 	return func(to message.ReplicaID, m message.Message) {
-		f.forge(to, m)
-		e.Send(to, m)
+		if !e.disperses(m) {
+			f.forge(to, m)
+		}
+		disperse(to, m)
+	}
+}
+
+// forgePieces sends the pieces of a block. Sometimes it first forges a field in one of them, and makes the others fit.
+func (f *generalForger) forgePieces(receivers []message.ReplicaID, list []*message.Piece) {
+	e := f.e
+	if e.Draw("forge-pieces", 3) == 2 {
+		forged := e.forgedPieces(list)
+		for i := range forged {
+			f.send(receivers[i], forged[i])
+		}
+	}
+	for i := range list {
+		e.Send(receivers[i], list[i])
+	}
+}
+
+// send sends a forgery, if it can be encoded.
+func (f *generalForger) send(to message.ReplicaID, forged message.Message) {
+	if forged = roundTrip(forged); forged == nil {
+		return
+	}
+	f.e.Send(to, forged)
+	if b, ok := forged.(*message.Body); ok && f.e.Leads() && f.e.Draw("propose", 4) == 3 {
+		f.e.Send(to, f.e.proposalOf(b))
 	}
 }
 
 // forge sends forgeries of m, and of what its requests carry.
 func (f *generalForger) forge(to message.ReplicaID, m message.Message) {
-	send := func(forged message.Message) {
-		if forged = roundTrip(forged); forged != nil {
-			f.e.Send(to, forged)
-		}
-	}
 	for _, p := range f.due(m) {
-		send(f.e.forgery(m, p))
+		f.send(to, f.e.forgery(m, p))
 	}
 	for _, r := range carriers(m) {
 		if c := contentOf(&r); c != nil {
 			for _, p := range f.due(c) {
-				send(f.e.carrying(r, f.e.forgery(c, p).(*carried)))
+				f.send(to, f.e.carrying(r, f.e.forgery(c, p).(*carried)))
 			}
 		}
 	}
@@ -81,7 +104,7 @@ func (f *generalForger) due(m message.Message) []place {
 }
 
 // forgery returns a copy of m in which a field at the given place is changed, and sometimes a second one. Most copies are
-// signed again. The others show whether the signatures cover those fields.
+// repaired. The others show whether the signatures and digests cover those fields.
 func (e *Env) forgery(m message.Message, p place) message.Message {
 	c := clone(reflect.ValueOf(m)).Interface().(message.Message)
 	all := fieldsOf(c, nil)
@@ -94,43 +117,12 @@ func (e *Env) forgery(m message.Message, p place) message.Message {
 		oneOf(e, "operator", changesOf(x.value))(e, &e.Brain.seen, x.value)
 	}
 	if e.Draw("unsigned", 4) < 3 {
-		e.renew(c, changed...)
+		e.repair(c, changed...)
 	}
 	return c
 }
 
 func oneOf[T any](e *Env, label string, list []T) T { return list[e.Draw(label, uint64(len(list)))] }
-
-// renew makes the signatures and digests of m match the changed fields, as far as the corrupted keys allow. A signature
-// that was itself changed stays as it is.
-func (e *Env) renew(m message.Message, changed ...field) {
-	forged := make([]reflect.Value, len(changed))
-	for i, x := range changed {
-		forged[i] = reflect.ValueOf(x.value.Interface())
-		renewHeader(x)
-	}
-	e.Brain.signAgain(reflect.ValueOf(m))
-	for i, x := range changed {
-		if isBytes(x.value) {
-			x.value.Set(forged[i])
-		}
-	}
-}
-
-// renewHeader lets a header name a changed payload.
-func renewHeader(x field) {
-	value := x.value.Addr().Interface()
-	switch holder := x.holder.Addr().Interface().(type) {
-	case *message.Body:
-		if value == &holder.Raw {
-			holder.Header.SetPayload(holder.Raw)
-		}
-	case *message.BlockData:
-		if value == &holder.Raw {
-			holder.Header.SetPayload(holder.Raw)
-		}
-	}
-}
 
 // changesOf returns the operators that suit a value. Most that suit other lists would give a signature an invalid length,
 // and so a message that cannot be encoded.

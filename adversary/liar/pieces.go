@@ -58,22 +58,41 @@ func newLyingRelay(e *Env) Sender { return withPieces(e, false, e.sendWithOwnRoo
 
 func newManyRoots(e *Env) Sender { return withPieces(e, true, e.sendWithOwnRoot) }
 
-// newInvalidPieces holds a block's pieces until it has all, because the new root must cover them.
-func newInvalidPieces(e *Env) Sender {
+// disperses reports whether m is a piece that the replica sends as the primary.
+func (e *Env) disperses(m message.Message) bool {
+	p, ok := m.(*message.Piece)
+	return ok && p.Epoch == e.Members().Epoch() && e.Members().Primary(p.View) == e.Self
+}
+
+// withAllPieces is like withPieces for the primary, but holds a block's pieces until it has all, because a new root must
+// cover them.
+func withAllPieces(e *Env, f func(receivers []message.ReplicaID, list []*message.Piece)) Sender {
 	var (
 		list      []*message.Piece
 		receivers []message.ReplicaID
 	)
 	return withPieces(e, true, func(to message.ReplicaID, p *message.Piece) {
-		if len(list) > 0 && list[0].Root != p.Root {
-			list, receivers = nil, nil
-		}
-		if list, receivers = append(list, spoiled(p)), append(receivers, to); len(list) == e.Members().Len()-1 {
-			message.SealPieces(list)
-			for i, q := range list {
-				e.Send(receivers[i], q)
+		if len(list) > 0 && list[0].Root != p.Root { // a preceding behaviour has withheld or changed some
+			for i := range list {
+				e.Send(receivers[i], list[i])
 			}
 			list, receivers = nil, nil
+		}
+		if list, receivers = append(list, p), append(receivers, to); len(list) == e.Members().Len()-1 {
+			f(receivers, list)
+			list, receivers = nil, nil
+		}
+	})
+}
+
+func newInvalidPieces(e *Env) Sender {
+	return withAllPieces(e, func(receivers []message.ReplicaID, list []*message.Piece) {
+		for i := range list {
+			list[i] = spoiled(list[i])
+		}
+		message.SealPieces(list)
+		for i := range list {
+			e.Send(receivers[i], list[i])
 		}
 	})
 }

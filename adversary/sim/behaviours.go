@@ -100,6 +100,12 @@ func (g *gen) nameIn(list []liar.Behaviour) string { return oneOf(g.src, "behavi
 // corrupt makes a replica Byzantine.
 func (g *gen) corrupt(r int) { pursue(g.withForger(g.withBadChunks(g.behaviour())))(g, r) }
 
+// sabotageTransfer makes a replica a faulty source of snapshots.
+func (g *gen) sabotageTransfer(r int) {
+	g.cutLogs()
+	pursue(g.withForger(g.withBadChunks(g.sourceBehaviour())))(g, r)
+}
+
 // withBadChunks has most behaviours also corrupt chunks if snapshots have several, because each source is then asked
 // for some.
 func (g *gen) withBadChunks(behaviour string) string {
@@ -117,7 +123,11 @@ func (g *gen) withForger(behaviour string) string {
 	if len(g.o.Behaviours) > 0 || g.barred["forger"] {
 		return behaviour
 	}
-	if !g.has["forger"] && !chance(g.src, "forger", forgerPercent) {
+	percent := uint64(forgerPercent)
+	if g.s.Dispersal { // only these runs have pieces to forge
+		percent *= 2
+	}
+	if !g.has["forger"] && !chance(g.src, "forger", percent) {
 		return behaviour
 	}
 	return "compose(" + behaviour + ",forge)"

@@ -55,6 +55,7 @@ var bounds = configfile.Rules{
 	"heal": instant, "turn_max": moment, "beat": configfile.Bounds(0, floor/4), "sync_max": moment, "exec_max": moment,
 	"load": instant, "limit": instant, "cap": instant, "term": instant, "watch": count, "reply_bytes": configfile.Bounds(0, 1<<30),
 	"charge_factor": configfile.Bounds(0, sharedBytes), "padding": configfile.Bounds(0, paddingMost), "trickle": instant, "query_views": count,
+	"session_window": configfile.Bounds(0, session.WindowMax), "client_window": configfile.Bounds(0, session.WindowMax), "calls": percent, "quiet": moment,
 
 	"links.delay_min": moment, "links.delay_max": moment,
 	"links.slow_percent": percent, "links.loss_percent": percent, "links.duplicate_percent": percent,

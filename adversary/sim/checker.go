@@ -12,6 +12,7 @@ import (
 func newCertChecker(g message.Genesis, v crypto.Verifier) *checker.Checker {
 	plain := checker.Genesis{Name: g.Name, Interval: uint64(g.Interval), Signed: !g.Unsigned, OpBytes: g.OpBytes, BlockBytes: g.BlockBytes, Level: g.Level}
 	plain.InitialData = g.InitialData
+	plain.SessionWindow = g.SessionWindow
 	for _, m := range g.Members {
 		plain.Members = append(plain.Members, checker.Member{ID: uint32(m.ID), Key: m.Key, Power: m.Power})
 	}

@@ -35,6 +35,7 @@ type simClient struct {
 	following following
 	targets   targets
 	lateness  lateness
+	user      user
 	proofs    []*proof // those that the process still collects
 
 	groups         uint64            // number of times that the client has submitted a group of operations
@@ -55,12 +56,12 @@ type simClient struct {
 // call is the simulator's record of a request.
 type call struct {
 	call       *caller.Call
-	operations []*Op          // entries of the history, in the order of the request
-	at         clock.Duration // when its first operation was submitted; if sessions are evicted, when it was signed
-	effects    []place        // of the operations that were executed
-	abandoned  *Op            // the one that the client has canceled with an unknown outcome, or nil
-	postponed  bool           // some operations were submitted again
-	withdrawn  *Op            // the operation that the client has reported as not executed, or nil
+	operations []*Op             // entries of the history, in the order of the request
+	at         clock.Duration    // when its first operation was submitted; if sessions are evicted, when it was signed
+	effects    []place           // of the operations that were executed
+	abandoned  []*Op             // those that the user has canceled with an unknown outcome
+	postponed  bool              // some operations were submitted again
+	signed     []message.Request // all requests that have carried its operations
 
 	sent map[message.Digest]map[voterIn]bool // the correct replicas that have sent each result
 }
@@ -72,14 +73,24 @@ const retryMax = 2 * clock.Second
 const frameOverhead = 1 << 10
 
 func newClient(w *World, id int, s crypto.Signer, src, jitter Source) *simClient {
-	return &simClient{w: w, id: id, linkEnd: len(w.hosts) + id, signer: s, key: s.Public(), src: src, jitter: jitter, epochs: w.validator.Epochs()}
+	c := &simClient{w: w, id: id, linkEnd: len(w.hosts) + id, signer: s, key: s.Public(), src: src, jitter: jitter, epochs: w.validator.Epochs()}
+	c.user = user{src: split(src, 54), taken: map[requestKey]bool{}}
+	return c
 }
 
 // start starts a client process with links to all replicas. Each new process opens a session that replaces the previous
 // one.
-func (c *simClient) start() {
+func (c *simClient) start() { c.startWith(false) }
+
+// startWith is like start. If setBack is true, the first nonce is below that of the previous session.
+func (c *simClient) startWith(setBack bool) {
 	c.nonce++
-	nonce := c.nonce
+	nonce := c.nonce << 32
+	if setBack {
+		nonce = c.user.lastNonce - uint64(clock.Millisecond)
+	}
+	c.user.setBack = setBack
+	c.user.down = map[message.ReplicaID]bool{}
 	c.ackedInSession, c.following, c.home = 0, newFollowing(), c.chooseHome()
 	c.lateness = lateness{heard: make([]uint64, c.w.sc.Replicas)}
 	if c.rejected == 0 {
@@ -88,7 +99,8 @@ func (c *simClient) start() {
 	c.caller = caller.New(caller.Config{
 		Key: c.key, Members: c.epochs.Members(), Unsigned: c.w.sc.Unsigned, Bundle: max(c.w.sc.Bundle, 1), OpBytesMax: c.w.validator.Limits().OpBytes, RetryMax: retryMax,
 		Prefer: c.w.sc.Prefer, Home: c.home, FrameBytesMax: max(caller.FrameBytesMax, c.w.sc.OpBytes+frameOverhead),
-		Nonce: func() uint64 { return nonce << 32 },
+		Window: c.w.sc.ClientWindow,
+		Nonce:  func() uint64 { return nonce },
 		Jitter: func(d clock.Duration) clock.Duration {
 			return d + clock.Duration(c.jitter.Draw("jitter", uint64(d/4)+1))
 		},
@@ -140,6 +152,9 @@ func (c *simClient) turn() {
 
 // Sign implements caller.Shell.
 func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
+	if err := c.whileSigning(x); err != nil {
+		return message.Digest{}, err
+	}
 	r := x.Request()
 	c.chooseForm(r)
 	c.checkAwaited(r)
@@ -150,8 +165,12 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 	}
 	if r.Type == message.RequestOpen {
 		c.openingSince = new(c.w.elapsed())
+		c.user.lastNonce = r.Number
 	} else if c.w.sc.Reopen > 0 {
 		c.lastSigned = append(c.lastSigned[max(0, len(c.lastSigned)+1-resentMost):len(c.lastSigned):len(c.lastSigned)], *r)
+	}
+	if o := c.callOf(x); o != nil {
+		o.signed = append(o.signed, *r)
 	}
 	if o := c.callOf(x); o != nil && c.w.evicts() {
 		o.at = c.w.elapsed() // the time before was the client's own backoff after losing its session, not a delay of the cluster
@@ -166,21 +185,39 @@ func (c *simClient) Send(member int, m *message.Requests) bool {
 	if c.w.sc.Views && len(c.w.sc.Changes) == 0 { // the model knows only the first epoch
 		c.targets.onOffered(member, m)
 	}
-	if c.w.sc.Wide {
-		if c.lastBroadcast == m {
-			return true
-		}
-		c.lastBroadcast = m
+	c.user.sentAt = c.w.elapsed()
+	if c.w.sc.Wide && c.lastBroadcast == m {
+		return true
 	}
 	linked := false
 	for _, h := range c.w.hosts {
-		if h.core != nil && (c.w.sc.Wide && c.index(h.id) >= 0 || c.index(h.id) == member) {
+		if c.reaches(h) && (c.w.sc.Wide && c.index(h.id) >= 0 || c.index(h.id) == member) {
 			linked = true
 			c.sendTo(h, m)
 		}
 	}
-	return linked
+	c.w.Sometimes(requestUnsent, !linked && len(c.user.down) > 0)
+	if !linked {
+		return false
+	}
+	c.lastBroadcast = m
+	for i := range m.List {
+		c.user.taken[keyOf(&m.List[i])] = true
+	}
+	return true
 }
+
+// Recheck sends the opening of the session to all members again. Package caller calls it.
+func (c *simClient) Recheck(opening *message.Request) {
+	for _, h := range c.w.hosts {
+		if c.reaches(h) && c.index(h.id) >= 0 {
+			c.sendTo(h, &message.Requests{List: []message.Request{*opening}})
+		}
+	}
+}
+
+// reaches reports whether the client has a link to a process.
+func (c *simClient) reaches(h *host) bool { return h.core != nil && !c.user.down[h.id] }
 
 func (c *simClient) sendTo(h *host, m *message.Requests) {
 	c.w.links.send(c.linkEnd, h.at, m, action{run: func() { c.deliver(h, m) }})
@@ -232,26 +269,37 @@ func (h *host) admit(client message.PublicKey, m *message.Requests) {
 // relinkClients gives clients a new link to a replica whose process has restarted.
 func (w *World) relinkClients(h *host) {
 	for _, c := range w.clients {
-		h.greetClient(c)
-		if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
-			c.caller.LinkUp(c.index(h.id), w.now)
-			delete(c.following.quiet, h.id) // a new link has no preference
-			c.relinkReads(c.index(h.id))
-			c.targets.relinked[h.id] = true
-			h.announceView(c)
-			c.turn()
-		}
+		c.relink(h)
+	}
+}
+
+func (c *simClient) relink(h *host) {
+	if !c.reaches(h) {
+		return
+	}
+	h.greetClient(c)
+	if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
+		c.caller.LinkUp(c.index(h.id), c.w.now)
+		delete(c.following.quiet, h.id) // a new link has no preference
+		c.relinkReads(c.index(h.id))
+		c.targets.relinked[h.id] = true
+		h.announceView(c)
+		c.turn()
 	}
 }
 
 // unlinkClients closes the links of clients to a replica that has shut down (spec H4).
 func (w *World) unlinkClients(h *host) {
 	for _, c := range w.clients {
-		if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
-			c.caller.LinkDown(c.index(h.id), w.now)
-			c.targets.replaced = 0
-			c.turn()
-		}
+		c.unlink(h)
+	}
+}
+
+func (c *simClient) unlink(h *host) {
+	if c.caller != nil && !c.linked(h) && c.index(h.id) >= 0 {
+		c.caller.LinkDown(c.index(h.id), c.w.now)
+		c.targets.replaced = 0
+		c.turn()
 	}
 }
 
@@ -261,7 +309,7 @@ func (c *simClient) linked(h *host) bool {
 }
 
 func (c *simClient) onReply(from message.ReplicaID, view message.View, r *message.Reply) {
-	if c.caller == nil || c.index(from) < 0 {
+	if c.caller == nil || c.index(from) < 0 || c.user.down[from] {
 		return
 	}
 	c.reply = r
@@ -331,34 +379,44 @@ func (c *simClient) recordOutcome(x *call) {
 func (c *simClient) recordResults(x *call) bool {
 	for i, op := range x.operations {
 		result, err := x.call.Ops()[i].Outcome()
-		_, differ := errors.AsType[*caller.DifferError](err)
-		executed := i < len(x.effects)
 		switch {
+		case c.w.oracle.failed[op]:
+			c.w.Sometimes(postponedWithdrawn, x.postponed)
 		case err == nil:
 			c.w.oracle.checkResult(x, i, result)
 			op.Return, op.Output, op.Done = c.w.elapsed(), c.w.oracle.withoutMistake(x, i, result), true
-		case errors.Is(err, caller.ErrForgotten) && executed && c.w.sc.ReplyBytes > 0:
-			c.w.Sometimes(resultForgotten, true)
-		case errors.Is(err, errWithdrawn) && !executed:
-			c.w.Sometimes(postponedWithdrawn, true)
-		case errors.Is(err, caller.ErrGivenUp) && !executed && op == x.abandoned:
-			x.withdrawn = op
-		case errors.Is(err, caller.ErrSessionExpired) && c.w.evicts():
-			c.w.Sometimes(sessionExpired, true)
-			return false
 		case errors.Is(err, caller.ErrRejected) || errors.Is(err, caller.ErrBundleRejected):
 			c.onRejected(x.call.Request(), err)
 			return false
-		case differ && len(c.w.oracle.resultsOf(x, i)) > 1:
-			c.w.Sometimes(resultsDiffer, true)
-			return false
-		default:
+		case !c.explains(x, i, err):
 			c.w.fail("I10", fmt.Sprintf("operation %d of request %d of client %d (executed: %v) has no result, although its session is open: %v",
-				i, x.call.Request().Number, c.id, executed, err))
+				i, x.call.Request().Number, c.id, i < len(x.effects), err))
 			return false
 		}
 	}
 	return !slices.ContainsFunc(x.operations, func(op *Op) bool { return !op.Done })
+}
+
+// explains reports whether the run has a reason for the error of an operation. It challenges an error that denies the execution.
+func (c *simClient) explains(x *call, i int, err error) bool {
+	w := c.w
+	_, differ := errors.AsType[*caller.DifferError](err)
+	switch {
+	case errors.Is(err, caller.ErrSessionExpired):
+		w.Sometimes(sessionExpired, true)
+		return isUnknown(err) && w.evicts()
+	case isUnknown(err):
+		return errors.Is(err, caller.ErrClosed) || errors.Is(err, caller.ErrUnanswered) && w.sc.ClientWindow > 0
+	case differ:
+		w.Sometimes(resultsDiffer, true)
+		return len(w.oracle.resultsOf(x, i)) > 1
+	case errors.Is(err, caller.ErrForgotten):
+		w.Sometimes(resultForgotten, true)
+		return i < len(x.effects) && w.sc.ReplyBytes > 0
+	}
+	c.challenge(x, i)
+	givenUp := errors.Is(err, caller.ErrGivenUp) && slices.Contains(x.abandoned, x.operations[i])
+	return givenUp || errors.Is(err, caller.ErrClosed) || errors.Is(err, errSigner)
 }
 
 // emitAck emits an event for a request that a reply has completed. The opening of a session has number 0.
@@ -388,6 +446,10 @@ func (c *simClient) think() clock.Duration {
 func (c *simClient) submitMore() {
 	if c.w.outrunsDownload() && c.needsMore() {
 		c.w.after(floor, c.submitMore)
+		return
+	}
+	if d := c.w.quiet(); d > 0 {
+		c.w.after(d, c.submitMore)
 		return
 	}
 	if c.sessionDone() {
@@ -428,6 +490,7 @@ func (c *simClient) submit(data []byte) {
 	}
 	x.operations = append(x.operations, &Op{Client: c.id, Input: bytes.Clone(data), Call: c.w.elapsed()})
 	c.w.history = append(c.w.history, x.operations[len(x.operations)-1])
+	c.afterSubmit(x)
 }
 
 // onDivided moves the records of the operations that a call has passed on to another.

@@ -24,6 +24,7 @@ const (
 	FloodQueries    FloodKind = "queries"    // like bundles, but of ordered queries
 	FloodReads      FloodKind = "reads"      // READs with many queries, which are not ordered
 	FloodComplaints FloodKind = "complaints" // false complaints about the primary (spec T13)
+	FloodNumbers    FloodKind = "numbers"    // like operations, but with numbers that cross the session's window in large steps
 )
 
 // crowd sends the next request of a flood that has a Kind.
@@ -70,7 +71,10 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 	if i < 0 {
 		return message.Request{Type: message.RequestOpen, Client: key, Number: 1}
 	}
-	r.Session, r.Awaited = sessions.list[i].id, f.sent-min(f.sent-1, aheadMost)
+	if f.Kind == FloodNumbers {
+		return f.skipping(&sessions.list[i])
+	}
+	r.Session, r.Awaited = sessions.list[i].id, f.sent-min(f.sent-1, f.w.sc.sessionWindow()/2)
 	switch f.Kind {
 	case FloodBundles:
 		r.Type, r.Op = message.RequestBundle, message.AppendBundle(nil, f.w.greedyList(r.Op))
@@ -88,8 +92,8 @@ func (f *flood) crowdingRequest(key message.PublicKey) message.Request {
 func (c *checks) flood(f *Flood) {
 	c.times("a flood", f.From, f.To)
 	c.replicas("a flood", []int{f.Replica})
-	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly, FloodBundles, FloodQueries, FloodReads, FloodComplaints}, f.Kind),
-		"unknown kind of flood %q; use openings, operations, early, own, costly, bundles, queries, reads or complaints", f.Kind)
+	c.must(slices.Contains([]FloodKind{"", FloodOpenings, FloodOperations, FloodEarly, FloodOwn, FloodCostly, FloodBundles, FloodQueries, FloodReads, FloodComplaints, FloodNumbers}, f.Kind),
+		"unknown kind of flood %q; use openings, operations, early, own, costly, bundles, queries, reads, complaints or numbers", f.Kind)
 	c.must(f.Audience == "" || f.Kind == FloodComplaints && slices.Contains([]string{"all", "backups", "primary"}, f.Audience),
 		"a flood has the audience %q; only complaints have one, which is all, backups or primary", f.Audience)
 	c.must(f.Kind != FloodComplaints || !f.Forwarded, "members forward no complaints; remove forwarded")

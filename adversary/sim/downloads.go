@@ -15,14 +15,15 @@ import (
 
 // Rare states in which a fault meets the download of a correct replica.
 const (
-	partLost            = "part of a snapshot lost"
-	partRepeated        = "chunk of a snapshot arrived twice"
-	partOnNarrowLink    = "part of a snapshot passed a narrow link"
-	viewDuringDownload  = "view changed during a download"
-	epochDuringDownload = "next epoch during a download"
-	downloaderRestarted = "replica restarted during its download"
-	sourceRestarted     = "source stopped during a download"
-	sourceCompacted     = "source compacted its log during a download"
+	partLost              = "part of a snapshot lost"
+	partRepeated          = "chunk of a snapshot arrived twice"
+	partOnNarrowLink      = "part of a snapshot passed a narrow link"
+	viewDuringDownload    = "view changed during a download"
+	installedInViewChange = "snapshot installed during a view change"
+	epochDuringDownload   = "next epoch during a download"
+	downloaderRestarted   = "replica restarted during its download"
+	sourceRestarted       = "source stopped during a download"
+	sourceCompacted       = "source compacted its log during a download"
 )
 
 // stuckTime is how long an epoch must be stuck before a replica may try a snapshot of an earlier one (spec G9).
@@ -31,6 +32,7 @@ const stuckTime = 40 * clock.Second
 // download is what the invariants know of one process's search for a snapshot.
 type download struct {
 	started clock.Instant           // on the process's clock
+	checked clock.Instant           // when its timers were last checked
 	sources []peerSource            // by replica
 	chosen  bool                    // it has requested a part, or has resumed a download
 	trusted map[message.Digest]bool // the roots that its epoch has certified or vouched for
@@ -46,6 +48,7 @@ type peerSource struct {
 	holds  message.Holds
 	stable message.Seq
 	serves bool // it was asked for a part
+	timers peerTimers
 }
 
 // newDownload begins the record of a starting process.

@@ -33,6 +33,8 @@ type flood struct {
 	src  Source
 	ring *cryptotest.Ring
 	sent uint64
+
+	earlier []message.Request // of FloodNumbers
 }
 
 // firstFloodKey lies above the keys of replicas and clients.

@@ -66,7 +66,7 @@ func (h *host) haltedAsForked(o *core.Output) bool {
 	for _, r := range slices.Concat(h.unsynced, o.Persist) {
 		h.write(r)
 	}
-	h.disk.sync(h)
+	h.syncDisk()
 	h.restart(clock.Second, false, "halts, because it has noticed a fork")
 	return true
 }

@@ -77,6 +77,8 @@ func generate(src Source, o Options) *gen {
 		case g.s.mistakenAlone(r): // it already counts as one of the f replicas
 		case i == 0 && g.goal != nil:
 			g.goal.add(g, r)
+		case i < 2 && g.colludes():
+			g.addAccomplice(r)
 		default:
 			g.makeFaulty(r)
 		}
@@ -153,6 +155,9 @@ func (g *gen) chooseFailing(src Source) {
 		i := slices.Index(g.mayFail, 0)
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]
 	}
+	if g.has["accomplice"] && g.s.Replicas >= 5 {
+		g.planAccomplice(src)
+	}
 	for i, r := range g.mayFail {
 		if g.s.overwhelmed(append(g.mayFail[:g.f:g.f], r)) < 0 {
 			g.mayFail[g.f], g.mayFail[i] = r, g.mayFail[g.f]
@@ -198,6 +203,8 @@ func (g *gen) drawCluster() {
 // some have a size that is not of the form 3f+1.
 func (g *gen) drawSize(src Source) int {
 	switch {
+	case g.has["accomplice"]:
+		return g.drawSizeForTwo(src)
 	case g.large:
 		return oneOf(src, "replicas", 4, 5, 6, 7, 7)
 	case !g.has["members"] && g.goal == nil && chance(src, "replicas", 8):

@@ -168,6 +168,11 @@ var toleratedFaults = []struct {
 	{Fault{"greed", "pools", "one client floods a replica with bundles, ordered queries or reads"}, 30, (*gen).greed},
 	{Fault{"member-reads", "member-reads", "replicas read for themselves too, and Byzantine ones lie about read points"}, 60, (*gen).withMemberReads},
 	{Fault{"query-views", "query-views", "replicas answer reads from views of the state, which a faulty client tries to hold"}, 40, (*gen).withViews},
+	{Fault{"calls", "calls", "users cancel and resolve operations and close their clients, whose links and signers fail"}, 25, func(g *gen) { g.s.Calls = 5 << g.draw("calls", 4) }},
+	{Fault{"quiet", "calls", "the clients submit nothing for so long that their sessions and the timeouts age"}, 3, (*gen).withQuiet},
+	{Fault{"wrap", "wrap", "windows and the reply cache are small, and a client skips request numbers"}, 25, (*gen).withWrapping},
+	{Fault{"real-log", "real-log", "replicas also write the real log, on a disk that fails in the middle of its work"}, 12, (*gen).withRealLog},
+	{Fault{"accomplice", "accomplice", "two Byzantine replicas attack the same mechanism in different roles"}, 7, func(*gen) {}}, // see planAccomplice
 }
 
 // noFaultWeight returns the weight with which a replica that may fail stays correct. With log compaction or a lag,
@@ -208,10 +213,7 @@ var replicaFaults = []replicaFault{
 	{Fault{string(Misdirected), "disks", "a write overwrites another log record"}, 2, diskFault(Misdirected)},
 	{Fault{string(SyncError), "disks", "a sync fails"}, 2, diskFault(SyncError)},
 	{Fault{string(Full), "disks", "a disk is full"}, 2, diskFault(Full)},
-	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 160, func(g *gen, r int) {
-		g.cutLogs()
-		g.s.Byzantine = append(g.s.Byzantine, Liar{Replica: r, Behaviour: g.withForger(g.withBadChunks(g.sourceBehaviour()))})
-	}},
+	{Fault{"source", "states", "a Byzantine replica sabotages state transfer"}, 160, (*gen).sabotageTransfer},
 	{Fault{string(NoStates), "states", "all snapshots of a replica are missing at startup"}, 8, func(g *gen, r int) { g.loseStates(r, NoStates) }},
 	{Fault{string(GoneStates), "states", "all snapshots of a running replica are deleted"}, 8, func(g *gen, r int) {
 		at := g.loseStatesWhileRunning(r, GoneStates)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twothirds-bft/twothirds/clock"
+	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
 // This file draws what happens while a replica catches up.
@@ -62,6 +63,9 @@ func (g *gen) disturbCatchUp() {
 	if len(s.Byzantine) == 0 && s.Load == 0 && chance(src, "long-term", 70) {
 		g.lengthenTerm()
 	}
+	if s.Keep > 0 && !g.barred["mute"] && !g.barred["leader"] && chance(src, "view-change", 50) {
+		g.changeViewDuringCatchUp()
+	}
 
 	for i := range toleratedFaults {
 		k := &toleratedFaults[i]
@@ -83,4 +87,12 @@ func (g *gen) lengthenTerm() {
 	if !g.barred["stop"] {
 		g.s.Crashes = append(g.s.Crashes, Crash{At: g.returns / 2, Down: clock.Millisecond, Orderly: true})
 	}
+}
+
+// changeViewDuringCatchUp cuts the primary off before the download, and keeps each NEW-VIEW from the latecomer. A view change
+// otherwise takes milliseconds, so an installation would hardly ever fall into one.
+func (g *gen) changeViewDuringCatchUp() {
+	from := g.returns + clock.Duration(g.draw("from", uint64(downloadWait/2)))
+	g.s.Cuts = append(g.s.Cuts, Cut{Leader: true, From: from, To: from + 5*floor})
+	g.s.Rules = append(g.s.Rules, Rule{Do: Drop, To: []int{g.latecomer}, Kinds: []string{message.KindNewView.String()}, Begin: from})
 }

@@ -90,6 +90,9 @@ func (w *World) checkLiveness() {
 	if passed < stallCheck || w.sc.Beyond {
 		return
 	}
+	for _, c := range w.clients {
+		c.checkRetries()
+	}
 	disturbed := l.checked <= l.disturbedTo || w.runsMistake()
 	impaired := disturbed || slices.ContainsFunc(w.hosts, func(h *host) bool { return l.checked <= h.impairedTo })
 	l.checked = w.elapsed()

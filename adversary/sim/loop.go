@@ -13,7 +13,7 @@ const (
 
 // loop runs the events until the run is finished, or has its first violation.
 func (w *World) loop() {
-	deadline := w.sc.deadline()
+	deadline := w.sc.deadline() + w.sc.Quiet
 	for w.failure == nil && w.broken == nil {
 		if _, ok := w.events.Next(); !ok || w.finished() {
 			return

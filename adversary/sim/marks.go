@@ -152,6 +152,8 @@ func Expected() []string {
 		memberRead, memberReadOrdered, observerRead, viewOutlived, queryDisplaced, queryTimedOut, querySkipped,
 		dispersalAsked, bodyDecoded, decodedInLaterView, decodedInLaterEpoch, decodedAfterRestart, decodedByObserver, replyLeftOut, linkPaused,
 		clientComplained, complaintEarly, shortTermEnded, shortTermSuspected, relayBudgetUsed, linkPausedForBytes,
+		canceledUnsent, canceledUnknown, errorChallenged, clientClosed, requestUnsent, nonceRefused, clientsWereQuiet,
+		windowSkipped, windowWrapped, realLogReopened, installedInViewChange,
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 func (s Scenario) Genesis() message.Genesis {
 	sc, ring := s.withDefaults(), cryptotest.NewRing(1)
 	g := message.Genesis{Name: "sim", Interval: message.Seq(sc.Interval), OpBytes: sc.OpBytes, Level: sc.Levels.First, Unsigned: sc.Unsigned}
+	g.SessionWindow = uint64(sc.SessionWindow)
 	if g.OpBytes > opBytesMost {
 		g.BlockBytes = blockBytesMost
 	}

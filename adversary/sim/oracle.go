@@ -31,6 +31,7 @@ type oracle struct {
 	confirmed      map[confirmation]bool          // the levels that correct replicas have confirmed
 	levelLogged    bool                           // a correct replica has logged a block that begins a level
 	carried        map[message.Digest]carried     // by the requests of correct clients
+	failed         map[*Op]bool                   // the operations that their clients have reported as never executed
 	operationsSeen message.Seq                    // last block whose operations were checked
 	acked          map[message.Digest]message.Seq // acknowledged requests, and the block of each
 	epochs         []*epochModel
@@ -63,7 +64,7 @@ func newOracle(w *World) *oracle {
 		parents: map[message.Digest]parent{}, issued: map[message.Digest]bool{}, executedAt: map[message.Digest]message.Seq{},
 		numberAt: map[requestKey]message.Seq{}, rejected: map[requestKey]bool{}, ownBusy: map[message.Digest]int{}, carried: map[message.Digest]carried{},
 		acked: map[message.Digest]message.Seq{}, orderedAt: map[requestKey]message.Seq{}, logged: map[requestKey]bool{},
-		releasedBlocks: map[message.Point]bool{}, confirmed: map[confirmation]bool{},
+		failed: map[*Op]bool{}, releasedBlocks: map[message.Point]bool{}, confirmed: map[confirmation]bool{},
 		sessions: newSessionModel(&w.sc), versions: versionModel{offers: map[message.SessionID]uint64{}}, epochs: newEpochModels(w), snapshots: map[execution]*snapshot{}, vouched: map[message.Digest]bool{}, grace: w.sc.grace(), lostViews: newLostViews(&w.sc),
 	}
 	for range w.sc.Replicas + len(w.sc.Twins) {

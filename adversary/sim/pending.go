@@ -59,7 +59,7 @@ func (o *oracle) onRequests(h *host, m *message.Requests, from message.ReplicaID
 	x, sc := o.received[h.at], &o.w.sc
 	direct := from == h.id
 	x.noteTimed(h, m, direct)
-	lasting := sc.Reopen == 0 && !sc.Unsigned && sc.Sessions == 0 && sc.Pool == 0 && len(h.executed) == 0
+	lasting := sc.Reopen == 0 && sc.Calls == 0 && uint64(sc.Ahead) < sc.sessionWindow() && !sc.Unsigned && sc.Sessions == 0 && sc.Pool == 0 && len(h.executed) == 0
 	for i := range m.List {
 		r := &m.List[i]
 		k := keyOf(r)

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/clock"
@@ -39,7 +38,7 @@ func (o *oracle) onEffect(request message.Digest, index int, at place) {
 	case c.from+index != len(x.effects):
 		o.w.fail("I3", fmt.Sprintf("block %d executes operation %d of a call of client %d, of which %d were executed before (X15)", at.seq, c.from+index, op.Client, len(x.effects)))
 		return
-	case op == x.withdrawn:
+	case o.failed[op]:
 		o.w.fail("I3", fmt.Sprintf("block %d executes an operation that client %d has reported as not executed (X5)", at.seq, op.Client))
 	}
 	x.effects = append(x.effects, at)
@@ -74,25 +73,9 @@ func (c *simClient) onPostponed(request *caller.Call) {
 	}
 	if w.sc.Costly && !w.sc.Proofs && chance(c.jitter, "cancel", 10) {
 		delay := clock.Duration(c.jitter.Draw("cancel-after", uint64(w.sc.Links.DelayMax)))
-		w.after(delay, func() { c.cancelLast(x) })
+		w.after(delay, func() {
+			c.cancelAt(x, len(x.operations)-1)
+			c.turn()
+		})
 	}
-}
-
-// errWithdrawn is the reason with which a client cancels an operation.
-var errWithdrawn = errors.New("sim: the operation is withdrawn")
-
-// cancelLast stops waiting for the last operation of a call. Unless its outcome is then unknown, it must never have an
-// effect (spec X5).
-func (c *simClient) cancelLast(x *call) {
-	if x.call.Ended() {
-		return
-	}
-	last := len(x.operations) - 1
-	_, err := c.caller.Cancel(x.call.Ops()[last], errWithdrawn)
-	if _, unknown := errors.AsType[*caller.UnknownError](err); !unknown {
-		x.withdrawn = x.operations[last]
-	} else {
-		x.abandoned = x.operations[last]
-	}
-	c.turn()
 }

@@ -29,6 +29,7 @@ func (h *host) boot(first bool) {
 	if !h.disk.mount(h) {
 		return
 	}
+	h.openLog()
 	r := h.disk.recover(h.w.root)
 	fresh := first || h.disk.fresh()
 	r.Now, r.Bootstrap, r.Newcomer = h.now(), fresh, fresh
@@ -250,10 +251,10 @@ func (h *host) stopOrderly() {
 	for _, r := range h.unsynced {
 		h.write(r)
 	}
-	if h.epoch() == 0 || !h.disk.fresh() { // a joiner's log stays new until a quorum has answered (spec G10)
+	if !h.disk.fresh() { // a log stays new until a quorum has answered (spec R6, G10)
 		h.write(h.core.Stop())
 	}
-	h.disk.sync(h)
+	h.syncDisk()
 }
 
 // tear writes a prefix of the records that no sync has covered.

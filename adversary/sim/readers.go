@@ -257,7 +257,7 @@ func (c *simClient) onOrdered(request *caller.Call) {
 		case err == nil && len(answer) > 0:
 			c.w.Sometimes(readOrdered, true)
 			c.endRead(x, answer, c.w.oracle.executedAt[request.Digest()])
-		case err == nil || !differ && caller.Repeatable(err):
+		case err == nil || !differ && caller.Repeatable(err) || errors.Is(err, errSigner):
 			c.w.Sometimes(readRepeated, true)
 			c.attempt(x)
 			c.w.after(0, c.readTurn)

@@ -38,6 +38,7 @@ type received struct {
 	repeats           repeats
 	requests          pendingRequests
 	backoff           backoff
+	timers            timers
 	term              term
 	short             shortTerm
 	newViews          newViewChecks
@@ -89,6 +90,7 @@ func (x *received) reset(h *host, e *epochModel, r *core.Restored) {
 	x.short = shortTerm{view: r.State.View}
 	x.primaryVote, x.pulledPrepare, x.nextBlock = vote{}, vote{}, vote{}
 	x.backoff.reset(h.now(), r)
+	x.timers = timers{checked: h.now()}
 	x.newViews = newViewChecks{reports: make([]message.Rank, len(x.changes))}
 	x.handover = newHandover(h, len(x.changes))
 	x.leaving.reset(h.now())

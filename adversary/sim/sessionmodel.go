@@ -11,8 +11,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
-// sessionModel is an independent model of the replicated session table: which sessions are open, and which one a new
-// session evicts (X1, X10, X11, X13). Comparing the replicas only with each other would miss a bug that they share.
+// sessionModel is an independent model of the replicated session table: which sessions are open, which of their
+// numbers are new, and which one a new session evicts (X1, X10, X11, X13). Comparing the replicas only with each other would miss a bug that they share.
 type sessionModel struct {
 	limit      int
 	seq        message.Seq   // last block applied
@@ -25,12 +25,20 @@ type sessionModel struct {
 
 // liveSession is an open session.
 type liveSession struct {
-	client message.PublicKey
-	id     message.SessionID
-	member bool
-	holder int           // 1 + the member in whose share it is, or 0
-	period uint64        // period of its last use; 0 if that was at level 0
-	usedAt clock.Instant // when a correct replica first executed that use
+	numbers
+
+	nonce   uint64
+	changed bool // the last block has opened or used it
+	client  message.PublicKey
+	id      message.SessionID
+	member  bool
+	holder  int           // 1 + the member in whose share it is, or 0
+	period  uint64        // period of its last use; 0 if that was at level 0
+	usedAt  clock.Instant // when a correct replica first executed that use
+}
+
+func newSession(client message.PublicKey, id message.SessionID) liveSession {
+	return liveSession{client: client, id: id, changed: true, awaited: 1, used: map[uint64]usedNumber{}}
 }
 
 func newSessionModel(sc *Scenario) sessionModel {
@@ -73,13 +81,14 @@ func (o *oracle) onReplies(h *host, d *core.Decided, replies []message.Reply) {
 		case gone != (k < 0) && a.Code != message.ReplyRefused:
 			o.w.fail("I3", fmt.Sprintf("replica %d answers request %d of session %v with code %v, which contradicts the model (session open: %v) (X1)", h.at, r.Number, r.Session, a.Code, k >= 0))
 			return
-		case k >= 0 && slices.Contains(h.app.fresh, a.Request) && !slices.ContainsFunc(replies[:i], func(b message.Reply) bool { return b.Request == a.Request }):
-			o.use(l.list[k], k)
+		case k >= 0:
+			o.onNumber(h, k, r, &h.app.outcomes[i])
 		}
 	}
 	if k := slices.IndexFunc(l.list, func(x liveSession) bool { return slices.Contains(ending, x.id) }); k >= 0 {
 		o.w.fail("I3", fmt.Sprintf("replica %d reports the open session %v as expired in block %d (X1)", h.at, l.list[k].id, l.seq))
 	}
+	o.checkNumbers(h)
 	o.endBlock(l.seq)
 	o.checkMembersCovered(h, l.seq)
 	if got := h.app.Table().Level(); got != l.level {
@@ -120,10 +129,21 @@ func (o *oracle) onTick(r *message.Request) bool {
 
 // onOpening compares the reply to an opening with the model.
 func (o *oracle) onOpening(at message.SessionID, r *message.Request, a *message.Reply) {
-	l, x := &o.sessions, liveSession{client: r.Client, id: at, member: o.memberAt(at.Seq, r.Client) >= 0}
+	l, x := &o.sessions, newSession(r.Client, at)
+	x.nonce = r.Number
+	x.member = o.memberAt(at.Seq, r.Client) >= 0
 	victim, full := l.victim(x)
-	if full != (a.Code == message.ReplyFull) {
-		o.w.fail("X11", fmt.Sprintf("the opening of session %v is answered with code %v, which contradicts the model (table full: %v)", at, a.Code, full))
+	code, id := message.ReplyOK, at
+	switch own := victim >= 0 && l.list[victim].client == r.Client; {
+	case r.Number == 0 || own && r.Number < l.list[victim].nonce:
+		code = message.ReplyRefused
+	case own && r.Number == l.list[victim].nonce:
+		id = l.list[victim].id
+	case full:
+		code = message.ReplyFull
+	}
+	if a.Code != code || code == message.ReplyOK && a.Session != id {
+		o.w.fail("X11", fmt.Sprintf("the opening at %v is answered with code %v and session %v, but the model gives code %v and session %v", at, a.Code, a.Session, code, id))
 	}
 	o.w.Sometimes(tableFull, full)
 	if a.Code != message.ReplyOK || a.Session != at {
@@ -149,7 +169,8 @@ func (o *oracle) onOpening(at message.SessionID, r *message.Request, a *message.
 // onReservation compares the reply to a reservation with the model.
 func (o *oracle) onReservation(at message.SessionID, r *message.Request, a *message.Reply) {
 	l, e := &o.sessions, o.epochAt(at.Seq)
-	x := liveSession{client: message.PublicKey(r.Op), id: at, holder: 1 + o.memberAt(at.Seq, r.Client)}
+	x := newSession(message.PublicKey(r.Op), at)
+	x.holder = 1 + o.memberAt(at.Seq, r.Client)
 	n := len(e.Voters) + len(e.Observers)
 	share := (min(l.limit, session.DefaultSessions) + n - 1) / n
 	reserved := func(s liveSession) bool { return s.holder > 0 && !s.member }

@@ -18,9 +18,15 @@ func (c *simClient) sessionDone() bool { return c.w.sc.Reopen > 0 && c.ackedInSe
 // onOpened handles the outcome of opening a session. It then resends some requests of the previous session, to check
 // that no replica executes them a second time.
 func (c *simClient) onOpened(x *caller.Call) {
+	if c.openingSince == nil {
+		return // it could not be signed
+	}
 	c.checkWait(*c.openingSince, 0)
 	c.openingSince = nil
 	switch {
+	case c.reply.Code == message.ReplyRefused && c.user.setBack:
+		c.w.Sometimes(nonceRefused, true)
+		return
 	case c.reply.Code == message.ReplyExpired && c.w.evicts():
 		c.w.Sometimes(sessionExpired, true)
 		return

@@ -40,6 +40,7 @@ func (o *oracle) onVouched(h *host, v *message.Snapshot) {
 		o.w.fail("G9", fmt.Sprintf("replica %d votes for the snapshot of block %d, which it has neither built nor started from", h.at, v.Seq))
 	}
 	k.signed = true
+	k.votedIn = voteTime{h.life, h.epoch()}
 }
 
 // checkGeneration checks that a correct replica does not offer or fetch a snapshot of an earlier recovery generation

@@ -70,6 +70,7 @@ type stateFile struct {
 	aside      bool                    // the recovery plan has set it aside until a newer one is certified
 	downloaded bool                    // the replica has not built it
 	restored   bool                    // the running process has started from it
+	votedIn    voteTime                // of its last vote
 	signed     bool                    // the replica has voted for it, which a later epoch's certificate need not show
 }
 
@@ -176,4 +177,7 @@ func (k *stateFile) decode() *snapshot {
 
 // diedAfterWrite counts a snapshot write or a log compaction as both an effect and a step. It reports whether a crash
 // was scheduled right after it.
-func (h *host) diedAfterWrite() bool { return h.diedAfterEffect() || h.diedAfterStep() }
+func (h *host) diedAfterWrite() bool {
+	h.useLog(func(l *realLog) error { return l.saveFiles(h.states.files) })
+	return h.diedAfterEffect() || h.diedAfterStep()
+}

@@ -24,7 +24,7 @@ var needs = map[string][]string{
 	"states": {"keep"}, "source": {"liar"}, "forger": {"liar"}, "slow-primary": {"liar"}, "programs": {"crash"}, "session-flood": {"evict"},
 	"goals": {"liar"}, "keep-seat": {"members"}, "leak-plan": {"members"}, "forge-past": {"members", "keep"},
 	"starve-latecomer": {"members", "keep"}, "lock-out": {"evict"}, "hold-level": {"rise"}, "spend-budget": {"budget"}, "mislead-voter": {"members", "reads"},
-	"member-reads": {"reads"}, "query-views": {"reads"},
+	"member-reads": {"reads"}, "query-views": {"reads"}, "accomplice": {"liar"},
 }
 
 // conflicts lists the pairs of kinds that Scenario.Validate refuses. Neither is drawn for a run that has the other.

@@ -84,7 +84,7 @@ func (c *simClient) checkTargets() {
 	for _, o := range t.offers {
 		primary := int(c.w.oracle.epochs[0].primary(t.view))
 		fresh := slices.ContainsFunc(o.m.List, func(r message.Request) bool { return slices.Contains(t.fresh, r.Number) })
-		copied := fresh && len(o.to) < len(t.views) && slices.Equal(o.to[1:], []int{primary}) && c.w.hosts[o.to[0]].core != nil
+		copied := fresh && len(o.to) < len(t.views) && slices.Equal(o.to[1:], []int{primary}) && c.reaches(c.w.hosts[o.to[0]])
 		switch {
 		case len(o.to) > 1 && !copied: // after a timeout or a closed link, the client may try any member
 			t.replaced = 0

@@ -187,6 +187,7 @@ func (h *host) runTransfer() {
 		h.saveLocal()
 		h.noteTrusted()
 		out := h.states.machine.Output(h.now())
+		h.w.oracle.checkTransferTimers(h, &out)
 		h.wantFiller(out.Fill)
 		if !h.carryOutKeeper(&out.KeeperOutput) || !h.cutLog() || !h.sendAll(out.Send) || !h.carryOutFetcher(&out.FetcherOutput) || !h.sendPart(out.Answer) {
 			return
@@ -259,6 +260,7 @@ func (h *host) cutLog() bool {
 		return true
 	}
 	h.disk.removeBelow(from)
+	h.useLog(func(l *realLog) error { return l.compact(from) })
 	h.states.machine.Cut(from)
 	h.w.Sometimes(logCut, true)
 	h.markSource(sourceCompacted)
@@ -335,6 +337,7 @@ func (h *host) install(s *transfer.State) {
 		return
 	}
 	h.w.Sometimes(stateInstalled, true)
+	h.w.Sometimes(installedInViewChange, !h.faulty && h.core.Progress().Target > h.core.Progress().View)
 	h.w.oracle.references[h.at].again = k.Again
 	h.states.installing = true
 	h.stopOrderly()

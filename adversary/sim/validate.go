@@ -8,6 +8,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/clock"
 	"github.com/twothirds-bft/twothirds/pbft/message"
+	"github.com/twothirds-bft/twothirds/pbft/session"
 )
 
 // Validate returns an error if the scenario is invalid, or if it exceeds the fault model (spec M2, M3) and Beyond is
@@ -36,6 +37,8 @@ func (s Scenario) validate(behaviour func(string) (*liar.Behaviour, error)) erro
 		return wrong("unsigned", "a Byzantine primary could forge unsigned requests; remove unsigned or byzantine (spec X6)")
 	case s.Proofs && len(s.Changes) > 0:
 		return wrong("changes", "proofs are not simulated together with changes of members; remove one or the other")
+	case (session.Config{Window: uint64(s.SessionWindow)}).Validate() != nil:
+		return wrong("session_window", "session_window is %d; it must be a power of two, and at least %d", s.SessionWindow, session.WindowMin)
 	case s.Cap < floor:
 		return wrong("cap", "cap is %v; it must be at least %v", s.Cap, floor)
 	case len(both) > 0 && (both[0] < 0 || both[len(both)-1] >= s.Replicas):

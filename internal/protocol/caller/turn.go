@@ -5,8 +5,8 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Shell is the part of the driver that Turn calls. If it also has the methods FetchEpoch(), Ping() or Prefer(Preference),
-// Turn calls them for Output.Fetch, Output.Ping and Output.Prefer. With Op.Keep it must have a method Certify(Question).
+// Shell is the part of the driver that Turn calls. If it also has the methods FetchEpoch(), Ping(), Prefer(Preference) or
+// Recheck(*message.Request), Turn calls them for those fields of the Output. With Op.Keep it must have a method Certify(Question).
 type Shell interface {
 	// Sign signs the request of a call and returns its digest.
 	Sign(x *Call) (message.Digest, error)
@@ -32,6 +32,9 @@ func (c *Caller) Turn(now clock.Instant, s Shell) clock.Instant {
 			s.(interface{ Certify(Question) }).Certify(q)
 		}
 		c.post(out.Send, now, s)
+		if f, ok := s.(interface{ Recheck(*message.Request) }); ok && out.Recheck != nil {
+			f.Recheck(out.Recheck)
+		}
 		if f, ok := s.(interface{ FetchEpoch() }); ok && out.Fetch {
 			f.FetchEpoch()
 		}
