@@ -365,7 +365,7 @@ func (c *simClient) recordOutcome(x *call) {
 	c.w.oracle.onAcked(x.call, c.reply)
 	c.w.oracle.onSeen(c, c.reply.Seq)
 	c.w.provokeReads()
-	if c.w.sc.Proofs {
+	if c.w.sc.Proofs && len(x.abandoned) == 0 {
 		result, _ := x.call.Ops()[0].Outcome()
 		c.certify(x.call, result)
 	}

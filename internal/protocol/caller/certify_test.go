@@ -1,6 +1,7 @@
 package caller
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -73,6 +74,21 @@ func TestNumberIsReleasedWithoutResult(t *testing.T) {
 		b.answer(i, done(abandoned.call, "done"))
 	}
 	require.Equal(t, settled, abandoned.call.state)
+	require.Equal(t, b.session.Next, b.session.Base)
+}
+
+// An operation that is canceled while it is being signed has no result to prove. Its number would otherwise stay awaited, and the
+// client would stall once its window is used up.
+func TestNumberIsReleasedAfterACancellationWhileSigning(t *testing.T) {
+	b, first := opened(t, config(1, 1, 1, 1))
+	b.agree(done(first, "done"))
+	canceled := b.keep("canceled")
+	x := b.stage(b.now, 1)[0]
+
+	_, err := b.Cancel(canceled, context.Canceled)
+
+	require.Equal(t, context.Canceled, err)
+	require.False(t, b.launch(x, x.req.Digest(cluster), nil, b.now))
 	require.Equal(t, b.session.Next, b.session.Base)
 }
 

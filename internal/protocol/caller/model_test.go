@@ -201,7 +201,7 @@ func (w *randomRun) check(t *rapid.T) {
 			require.False(t, w.dropped[o])
 		}
 		places += len(x.ops)
-		if isSettled(x) && x.err == nil && x.ops != nil && !x.withdrawn {
+		if isSettled(x) && x.err == nil && x.ops != nil {
 			w.checkResults(t, x)
 		}
 	}

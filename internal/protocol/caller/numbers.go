@@ -9,16 +9,17 @@ import "math"
 type Numbers[T comparable] struct {
 	Next  uint64 // the number of the next request
 	Base  uint64 // the lowest awaited number, or Next; replicas keep the replies from there on
-	slots []T    // by number modulo the window
+	span  uint64 // the window, which may have shrunk since slots was made
+	slots []T    // by number modulo their count
 }
 
 // NewNumbers returns the numbers of a session that begins at first and may have window requests outstanding.
 func NewNumbers[T comparable](first uint64, window int) Numbers[T] {
-	return Numbers[T]{Next: first, Base: first, slots: make([]T, window)}
+	return Numbers[T]{Next: first, Base: first, span: uint64(window), slots: make([]T, window)}
 }
 
 // HasRoom reports whether the next number is within the window. Replicas refuse one that is not.
-func (n *Numbers[T]) HasRoom() bool { return n.Next-n.Base < uint64(len(n.slots)) }
+func (n *Numbers[T]) HasRoom() bool { return n.Next-n.Base < n.span }
 
 // Issue returns the number of a new request and the value of its Awaited field. x must not be zero, and HasRoom must be
 // true.

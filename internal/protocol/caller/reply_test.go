@@ -129,6 +129,25 @@ func TestRefusalOfALowNumber(t *testing.T) {
 	require.Equal(t, ErrRefused, x.err)
 }
 
+// After a refusal the client issues no number beyond the cluster's window, even if it has few requests outstanding. It would
+// otherwise send the refused operation again and again, for as long as an older request is unanswered (spec X1).
+func TestRefusalLimitsTheSpanOfNumbers(t *testing.T) {
+	b, oldest := opened(t, config(1, 1, 1, 1))
+	for range windowMin - 1 {
+		x := b.submitted("within")
+		b.launched()
+		b.agree(done(x, "done"))
+	}
+	beyond := b.submitted("beyond")
+	b.launched()
+
+	b.agree(coded(beyond, message.ReplyRefused))
+	require.Empty(t, b.launched())
+
+	b.agree(done(oldest, "done"))
+	require.Equal(t, []*Call{beyond}, b.launched())
+}
+
 // Only busy replies make a canceled operation report an overload.
 func TestOtherRepliesAreNoOverload(t *testing.T) {
 	b, x := opened(t, config(1, 1, 1, 1))

@@ -20,7 +20,7 @@ func (c *Caller) Cancel(o *Op, reason error) ([]byte, error) {
 		x.drop(o)
 		return nil, reason
 	case alone && x.state == staged:
-		x.withdrawn = true
+		x.withdrawn = reason
 		return nil, reason
 	case alone && !x.sent:
 		c.settle(x, reason)
