@@ -4,4 +4,7 @@ package twothirds
 
 import "github.com/twothirds-bft/twothirds/internal/lab/inject"
 
-func init() { hooks = append(hooks, inject.Hook) }
+func init() {
+	hooks = append(hooks, inject.Hook)
+	instrument = inject.Attach
+}

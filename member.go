@@ -37,7 +37,7 @@ type incarnation struct {
 // error that matches pbft.ErrApplication. The Config is as for [Start], but its Log must be empty. Bootstrap and Learn
 // apply only until a start has succeeded.
 func Open(ctx context.Context, file string, open func(dir string) (pbft.Config, error)) (*Member, error) {
-	n, err := setup.ReadNode(file)
+	n, err := readToStart(file)
 	if err != nil {
 		return nil, err
 	}

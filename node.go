@@ -42,6 +42,18 @@ func ReadNode(file string) (*Node, error) {
 	return describe(n), nil
 }
 
+// instrument does for Open, Run and Start what hooks do for Main. Only a file with a build tag replaces it.
+var instrument = func(*setup.Node) {}
+
+// readToStart reads the node.toml of a replica that this process will run.
+func readToStart(file string) (*setup.Node, error) {
+	n, err := setup.ReadNode(file)
+	if err == nil {
+		instrument(n)
+	}
+	return n, err
+}
+
 func describe(n *setup.Node) *Node {
 	genesis := n.Genesis
 	genesis.Members = slices.Clone(genesis.Members)

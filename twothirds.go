@@ -93,7 +93,7 @@ func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {
 	if err := filesOnly(&cfg, file); err != nil {
 		return nil, err
 	}
-	n, err := setup.ReadNode(file)
+	n, err := readToStart(file)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func Start(file string, cfg pbft.Config) (*pbft.Replica, error) {
 // If running is not nil, Run calls it with each replica that it has started. Run waits for it, so start a goroutine for
 // work that takes long.
 func Run(ctx context.Context, file string, configure func() (pbft.Config, error), running func(*pbft.Replica)) error {
-	n, err := setup.ReadNode(file)
+	n, err := readToStart(file)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/adversary/liar"
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
 	"github.com/twothirds-bft/twothirds/internal/lab/faulty"
@@ -63,12 +64,25 @@ func Supports(how benchmarks.Failure, signed, files bool) error {
 		return fmt.Errorf("%w: %s needs signed requests, because replicas forward no others; remove --signed=false", errors.ErrUnsupported, how)
 	case how == benchmarks.StalledDisk && !files:
 		return fmt.Errorf("%w: cannot inject %s into this log; disk faults need --log wal, and no Log of the program's own", errors.ErrUnsupported, how)
-	case strings.HasPrefix(string(how), faulty.Prefix):
+	case strings.HasPrefix(string(how), faulty.Prefix), strings.HasPrefix(string(how), behaviourPrefix):
 		return nil
 	case how == benchmarks.MemberFlood, how == benchmarks.StalledDisk, how == benchmarks.ClockStep, weathers[how] != nil, lies[how] != nil:
 		return nil
 	}
 	return fmt.Errorf("%w: cannot inject %q inside a replica", errors.ErrUnsupported, how)
+}
+
+// behaviourPrefix begins a failure that names a behaviour of package liar.
+const behaviourPrefix = "liar:"
+
+// Behaviour returns the failure in which a replica has a behaviour of package liar, written as for --liar.
+func Behaviour(expression string) benchmarks.Failure {
+	return benchmarks.Failure(behaviourPrefix + expression)
+}
+
+// supports is Supports for this replica. r.mu is held.
+func (r *Replica) supports(how benchmarks.Failure) error {
+	return Supports(how, !r.cfg.Genesis.Unsigned, r.disk.FS != nil)
 }
 
 // Fail injects a failure that lasts until Heal. A failure of the links replaces an earlier one, and so does a Byzantine
@@ -80,12 +94,20 @@ func (r *Replica) Fail(how benchmarks.Failure) error {
 		return errors.New("the replica has not started yet")
 	}
 	door, err := r.door()
-	if err = cmp.Or(err, Supports(how, !r.cfg.Genesis.Unsigned, r.disk.FS != nil)); err != nil {
+	if err = cmp.Or(err, r.supports(how)); err != nil {
 		return err
 	}
 	r.effects.Store(0)
 	parameters, isMember := strings.CutPrefix(string(how), faulty.Prefix)
+	expression, isBehaviour := strings.CutPrefix(string(how), behaviourPrefix)
 	switch {
+	case isBehaviour:
+		b, err := liar.Parse(expression)
+		if err != nil {
+			return err
+		}
+		r.corrupt = r.behave(func(*lie) liar.Behaviour { return *b })
+		r.face.become(r.corrupt, door)
 	case isMember && !r.Member:
 		return fmt.Errorf("%w: this replica was not started as a faulty member", errors.ErrUnsupported)
 	case isMember:

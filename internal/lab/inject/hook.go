@@ -13,10 +13,13 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft"
 )
 
-// Hook is a cli.Hook. It adds the flag --liar, and opens the control channel if the environment has the entry of a
-// Remote. With neither, it leaves the replica alone.
+// Attach opens the control channel of a replica if the environment has the entry of a Remote. Otherwise it leaves the
+// replica alone.
+func Attach(n *setup.Node) { new(server).attach(n) }
+
+// Hook is a cli.Hook that acts like Attach, and adds the flag --liar.
 func Hook(cmd *cobra.Command) func(*setup.Node) error {
-	s := &server{secret: os.Getenv(secretVariable)}
+	s := new(server)
 	cmd.Flags().StringVar(&s.liar, "liar", "", "for tests, make this replica Byzantine with a behaviour such as equivocate or when(view>=2,compose(bases,withhold)); see 'twothirds list behaviours'")
 	return func(n *setup.Node) error {
 		if s.liar != "" {
@@ -26,10 +29,15 @@ func Hook(cmd *cobra.Command) func(*setup.Node) error {
 			}
 			s.corrupt = s.behave(func(*lie) liar.Behaviour { return *b })
 		}
-		if s.liar != "" || s.secret != "" {
-			n.Instruments = s
-		}
+		s.attach(n)
 		return nil
+	}
+}
+
+func (s *server) attach(n *setup.Node) {
+	s.secret = os.Getenv(secretVariable)
+	if s.liar != "" || s.secret != "" {
+		n.Instruments = s
 	}
 }
 

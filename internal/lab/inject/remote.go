@@ -12,7 +12,7 @@ import (
 	"github.com/twothirds-bft/twothirds/benchmarks"
 )
 
-// Remote controls replicas in other processes that have the Hook. A fault ends with its process, and so do the
+// Remote controls replicas in other processes that call Hook or Attach. A fault ends with its process, and so do the
 // counters.
 //
 //	remote := inject.NewRemote()
@@ -31,6 +31,16 @@ func NewRemote() *Remote { return &Remote{secret: rand.Text()} }
 
 // Env returns the entry that the replicas need in their environment.
 func (r *Remote) Env() string { return secretVariable + "=" + r.secret }
+
+// Probe returns why a replica that has started cannot be given a failure, or nil. It changes nothing.
+func (r *Remote) Probe(ctx context.Context, id int, how benchmarks.Failure) error {
+	_, err := r.send(ctx, id, command{Probe: how})
+	if err != nil && strings.Contains(err.Error(), http.StatusText(http.StatusNotFound)) { // the agent passes on only the text
+		return fmt.Errorf("replica %d does not serve %s; the program must start it with Main, Open, Run or Start "+
+			"of this version of twothirds, and keep %s in its environment", id, route, secretVariable)
+	}
+	return err
+}
 
 // Fail calls Replica.Fail in a replica.
 func (r *Remote) Fail(ctx context.Context, id int, how benchmarks.Failure) error {
@@ -76,7 +86,7 @@ func (r *Remote) send(ctx context.Context, id int, c command) (got reply, err er
 	}
 	switch {
 	case err != nil:
-		return got, fmt.Errorf("control replica %d: %w; it must be running, and built with -tags twothirds_adversary", id, err)
+		return got, fmt.Errorf("control replica %d: %w", id, err)
 	case got.Unsupported:
 		return got, fmt.Errorf("replica %d: %w%s", id, errors.ErrUnsupported, strings.TrimPrefix(got.Err, errors.ErrUnsupported.Error()))
 	case got.Err != "":

@@ -45,7 +45,11 @@ func post(n *setup.Node, body string) *httptest.ResponseRecorder {
 func TestOnlyTheSecretOpensTheChannel(t *testing.T) {
 	require.Nil(t, hooked(t, new(setup.Node), "").Instruments)
 	require.Equal(t, http.StatusNotFound, post(hooked(t, new(setup.Node), "", "--liar=equivocate"), `{"secret": ""}`).Code)
-	n := hooked(t, new(setup.Node), "right")
+	n := new(setup.Node)
+	Attach(n)
+	require.Nil(t, n.Instruments)
+	t.Setenv(secretVariable, "right")
+	Attach(n)
 	for _, body := range []string{"", "{}", "null", `{"secret": "wrong"}`, `{"secret": "right", "heal": 1}`, strings.Repeat(" ", commandMax) + `{"secret": "right"}`} {
 		require.Equal(t, http.StatusForbidden, post(n, body).Code, body)
 	}
@@ -93,7 +97,10 @@ func TestRemote(t *testing.T) {
 	require.Positive(t, after.Executed)
 
 	require.ErrorIs(t, remote.Fail(ctx, 3, "rust"), errors.ErrUnsupported)
-	for _, how := range []benchmarks.Failure{benchmarks.StalledDisk, benchmarks.Regions, benchmarks.FetchFlood, benchmarks.Muteness, benchmarks.MemberFlood} {
+	require.ErrorIs(t, remote.Probe(ctx, 3, "rust"), errors.ErrUnsupported)
+	require.NoError(t, remote.Probe(ctx, 3, benchmarks.StalledDisk))
+	require.Error(t, remote.Fail(ctx, 3, Behaviour("rust")))
+	for _, how := range []benchmarks.Failure{Behaviour("silent"), benchmarks.StalledDisk, benchmarks.Regions, benchmarks.FetchFlood, benchmarks.Muteness, benchmarks.MemberFlood} {
 		require.NoError(t, remote.Fail(ctx, 3, how))
 		for effects := uint64(0); effects == 0; {
 			submit(0)

@@ -1,8 +1,8 @@
 // Package inject causes faults inside a real replica, and counts what the replica does. It wraps the replica's links,
 // file system, clock and key, so it works with any application.
 //
-// The built-in benchmark uses a Replica directly. The twothirds command, and a program on twothirds.Main that is built
-// with the tag twothirds_adversary, have the Hook, and a Remote in another process then controls them.
+// The built-in benchmark uses a Replica directly. The twothirds command, and a program on package twothirds that is
+// built with the tag twothirds_adversary, call Hook or Attach, and a Remote in another process then controls them.
 package inject
 
 import (

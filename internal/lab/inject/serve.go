@@ -21,6 +21,7 @@ const (
 type command struct {
 	Secret string             `json:"secret"`
 	Fail   benchmarks.Failure `json:"fail,omitempty"`
+	Probe  benchmarks.Failure `json:"probe,omitempty"` // asks whether Fail supports it
 	Heal   bool               `json:"heal,omitempty"`
 	Memory bool               `json:"memory,omitempty"`
 }
@@ -59,17 +60,24 @@ func (s *server) Route(others http.Handler) http.Handler {
 }
 
 func (s *server) do(c command) (r reply) {
+	var err error
 	switch {
 	case c.Fail != "":
-		if err := s.Fail(c.Fail); err != nil {
-			r.Err, r.Unsupported = err.Error(), errors.Is(err, errors.ErrUnsupported)
-		}
+		err = s.Fail(c.Fail)
+	case c.Probe != "":
+		s.mu.Lock()
+		err = s.supports(c.Probe)
+		s.mu.Unlock()
 	case c.Heal:
 		s.Heal()
 	case c.Memory:
 		r.Memory = benchmarks.ProcessMemory()
 	default:
 		r.Counters = WithProcess(s.Counters())
+	}
+	if err != nil {
+		r.Err = err.Error()
+		r.Unsupported = errors.Is(err, errors.ErrUnsupported)
 	}
 	r.Effects = s.Effects()
 	return r
