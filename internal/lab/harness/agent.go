@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twothirds-bft/twothirds/internal/lab/harness/network"
+	"github.com/twothirds-bft/twothirds/internal/server/setup"
 )
 
 // agent does everything for one replica on its host. Its exported methods are called through net/rpc, which accepts
@@ -169,6 +171,17 @@ func (a *agent) Start(l launch, _ *none) error {
 	})
 }
 
+// InitLog does what `twothirds log init` does.
+func (a *agent) InitLog(learner bool, _ *none) error {
+	return a.act(func(*Process) error {
+		n, err := setup.ReadNode(filepath.Join(a.home, "node.toml"))
+		if err != nil {
+			return err
+		}
+		return n.InitLog(a.ctx, learner, slog.New(slog.DiscardHandler))
+	})
+}
+
 // NextExit returns why the replica stopped by itself, or "" after a heartbeat's time.
 func (a *agent) NextExit(_ none, why *string) error {
 	select {
@@ -185,6 +198,7 @@ func (a *agent) Run(l launch, output *[]byte) (err error) {
 }
 
 func (a *agent) Kill(none, *none) error   { return a.act(a.kill) }
+func (a *agent) Crash(none, *none) error  { return a.running(a.kill) }
 func (a *agent) Stop(none, *none) error   { return a.running((*Process).Stop) }
 func (a *agent) Pause(none, *none) error  { return a.running((*Process).Pause) }
 func (a *agent) Resume(none, *none) error { return a.running((*Process).Resume) }

@@ -79,6 +79,15 @@ func (c *Cluster) Start(id int, extraArgs ...string) error {
 	return c.each("Start", c.launch(id, slices.Concat(c.cfg.Args, extraArgs)), id)
 }
 
+// StartNew creates the log of a spare or, with learner, of a wiped replica, and starts the replica. The program
+// therefore needs no flags such as --bootstrap and --learn.
+func (c *Cluster) StartNew(id int, learner bool) error {
+	if err := c.each("InitLog", learner, id); err != nil {
+		return err
+	}
+	return c.Start(id)
+}
+
 // Run runs the program with other arguments on a replica's host. If that fails, the output is in the error.
 func (c *Cluster) Run(ctx context.Context, id int, args ...string) ([]byte, error) {
 	return call[[]byte](ctx, c, id, "Run", c.launch(id, args))
@@ -86,6 +95,9 @@ func (c *Cluster) Run(ctx context.Context, id int, args ...string) ([]byte, erro
 
 // Kill kills those of the replicas that are running.
 func (c *Cluster) Kill(ids ...int) error { return c.each("Kill", false, ids...) }
+
+// Crash is like Kill, but fails with ErrNotRunning for a replica that has no process.
+func (c *Cluster) Crash(ids ...int) error { return c.each("Crash", false, ids...) }
 
 // Stop stops replicas with SIGTERM. It fails unless they exit with status 0.
 func (c *Cluster) Stop(ids ...int) error { return c.each("Stop", false, ids...) }
@@ -113,7 +125,7 @@ func (c *Cluster) diskFault(method string, ids ...int) error {
 }
 
 // Wipe kills replicas, and removes their logs and all that they wrote to their directories. They can then start only
-// with --learn.
+// as learners.
 func (c *Cluster) Wipe(ids ...int) error {
 	if err := c.Kill(ids...); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 )
 
-// ErrNotRunning reports that a replica cannot be stopped, paused or resumed, because it has no process.
+// ErrNotRunning reports that a replica cannot be crashed, stopped, paused or resumed, because it has no process.
 var ErrNotRunning = errors.New("it is not running")
 
 // host is the harness's end of the connection to an agent.

@@ -121,13 +121,28 @@ func (c *Cluster) build(ctx context.Context) error {
 		if _, err := os.Stat(h.program); err == nil {
 			continue
 		}
-		cmd := exec.CommandContext(ctx, "go", "build", "-C", c.cfg.Program, "-buildmode=exe", "-tags", adversaryTag, "-o", h.program)
+		tags, err := buildTags(ctx, c.cfg.Program)
+		if err != nil {
+			return err
+		}
+		cmd := exec.CommandContext(ctx, "go", "build", "-C", c.cfg.Program, "-buildmode=exe", "-tags", tags, "-o", h.program)
 		cmd.Env = append(os.Environ(), "GOOS="+h.OS, "GOARCH="+h.Arch, "GOTMPDIR="+c.space.dir)
 		if _, err := Execute(cmd); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// buildTags returns the user's build tags and the adversary's, because the flag -tags replaces those of GOFLAGS. It asks
+// the go command, which alone knows all the places and forms in which they can be set.
+func buildTags(ctx context.Context, dir string) (string, error) {
+	const format = "{{range context.BuildTags}}{{.}},{{end}}" + adversaryTag
+	out, err := exec.CommandContext(ctx, "go", "list", "-C", dir, "-f", format, "unsafe").Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("read the build tags of %s: %w\n%s", dir, err, exit.Stderr)
+	}
+	return strings.TrimSpace(string(out)), err
 }
 
 // write writes the files of all replicas on this machine.

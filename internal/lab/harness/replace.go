@@ -15,7 +15,7 @@ import (
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
-// Replace starts the next spare with --bootstrap, makes it a member in place of old, and kills old, which need not be
+// Replace starts the next spare, makes it a member in place of old, and kills old, which need not be
 // running. It returns the spare's id. If ctx has no deadline, the members have a minute to get ready for each step.
 func (c *Cluster) Replace(ctx context.Context, old int) (int, error) {
 	c.replacing.Lock()
@@ -46,7 +46,7 @@ func (c *Cluster) Replace(ctx context.Context, old int) (int, error) {
 	for i, s := range steps {
 		c.hosts[old].leaving.Store(i == len(steps)-1)
 		if err = c.change(ctx, operator, known, s); err == nil && i == 0 {
-			err = errors.Join(c.each("Install", installation{Files: c.epochs(id)}, id), c.Start(id, "--bootstrap"))
+			err = errors.Join(c.each("Install", installation{Files: c.epochs(id)}, id), c.StartNew(id, false))
 		}
 		if err != nil {
 			return id, fmt.Errorf("replace replica %d by %d, step %d: %w", old, id, i+1, err)
