@@ -55,6 +55,11 @@ type Fault struct {
 	links       bool // the replicas themselves are correct, so that more than f may be affected
 }
 
+// needsFailing reports whether Failing.Fail produces the fault.
+func (f *Fault) needsFailing() bool {
+	return !slices.Contains([]Failure{Crash, Silence, Oblivion, Replacement, Restart, burst}, f.how)
+}
+
 // ends reports whether replicas recover at a time that the load sets.
 func (f *Fault) ends() bool { return f.turns || !f.lasting }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -225,5 +226,68 @@ func TestSystemThatCannotFailSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, err := benchmarks.Run(t.Context(), &fake{}, benchmarks.Load{Clients: 1, Outstanding: 1, For: time.Second, Fault: "partition"})
 		require.ErrorIs(t, err, errors.ErrUnsupported)
+		require.ErrorIs(t, err, benchmarks.ErrLoad, "it is refused before the load")
 	})
+}
+
+// unreliable is a system of seven replicas whose faults may fail or do nothing. Its primary never changes.
+type unreliable struct {
+	*failing
+	refusal, violation error
+	effective          bool
+}
+
+func (u *unreliable) Replicas() int                               { return 7 }
+func (u *unreliable) Tolerates() int                              { return 2 }
+func (u *unreliable) Fail(int, benchmarks.Failure) error          { return u.refusal }
+func (u *unreliable) Kill(int) error                              { return u.refusal }
+func (u *unreliable) Pause(int) error                             { return u.refusal }
+func (u *unreliable) Restart(int) error                           { return u.refusal }
+func (u *unreliable) Replace(int) error                           { return u.refusal }
+func (u *unreliable) TookEffect() (bool, error)                   { return u.effective, nil }
+func (u *unreliable) Check(context.Context, uint64, uint64) error { return u.violation }
+
+// run applies a load of three seconds, which is interrupted after limit.
+func (u *unreliable) run(t *testing.T, fault string, limit time.Duration) (r *benchmarks.Result, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		u.failing = &failing{fake: &fake{}}
+		r, err = benchmarks.Run(ctx, u, benchmarks.Load{Clients: 1, Outstanding: 1, Rate: 10, For: 3 * time.Second, Fault: fault})
+	})
+	return r, err
+}
+
+func TestFaultThatDidNotHappenGivesNoResult(t *testing.T) {
+	refusal := errors.New("no such process")
+	for _, fault := range benchmarks.FaultNames() {
+		r, err := (&unreliable{effective: true}).run(t, fault, time.Second/2)
+		require.ErrorContains(t, err, "was not injected", fault)
+		require.Nil(t, r, fault)
+
+		if fault != "burst" { // it needs nothing of the system
+			r, err = (&unreliable{refusal: refusal, effective: true}).run(t, fault, time.Hour)
+			require.ErrorIs(t, err, refusal, fault)
+			require.Nil(t, r, fault)
+		}
+	}
+	for fault, want := range map[string]string{"loss": "had no effect", "lying-relays": "no block was dispersed", "turn-again": "no successor"} {
+		r, err := new(unreliable).run(t, fault, time.Hour)
+		require.ErrorContains(t, err, want)
+		require.Nil(t, r, fault)
+	}
+}
+
+func TestViolationIsReportedWithoutTheFaultThatDidNotHappen(t *testing.T) {
+	for _, refusal := range []error{nil, errors.New("no such process")} {
+		r, err := (&unreliable{refusal: refusal, violation: errors.New("forked")}).run(t, "slow-primary", time.Hour)
+		require.Error(t, err)
+
+		var all strings.Builder
+		r.Text(&all)
+		r.GoBench(&all)
+		require.NoError(t, r.JSON(&all))
+		require.Contains(t, all.String(), "UNSAFE: forked")
+		require.NotContains(t, all.String(), "slow-primary")
+	}
 }

@@ -56,7 +56,7 @@ func (x *injector) memberSteps(l *Load, rec *recorder) []step {
 		x.rounds.Observe(faulty.Sample{At: now(), View: view, Done: float64(rec.acknowledged.Load())})
 		return nil
 	}
-	steps := []step{{l.Warm, func(now func() time.Duration) error { return x.begin(now, rec) }}}
+	steps := []step{{l.Warm, func(now func() time.Duration) error { return x.begin(now, l, rec) }}}
 	for at := l.Warm; at < l.total(); at += intervalLength {
 		steps = append(steps, step{at, observe})
 	}

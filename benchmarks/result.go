@@ -141,6 +141,8 @@ func (r *run) result(ctx context.Context) *Result {
 	}
 	switch {
 	case r.inject == nil:
+	case !r.inject.began:
+		res.Load.Fault = ""
 	case r.inject.rounds != nil:
 		res.Faulty = r.inject.memberFigures(r.rec)
 	default:

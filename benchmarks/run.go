@@ -16,6 +16,9 @@ const checkLimit = time.Minute
 // Run applies a load to a system, and then checks the system. If ctx ends, the run ends early with a partial result.
 // The system stays open. Run returns an error if nothing could be measured; a system that failed the check is reported
 // in Result.Unsafe or Result.Behind.
+//
+// If the fault could not be injected or ended, was not reached or had no effect, Run returns an error. It then returns
+// a result only if that is Unsafe, and the result names no fault that did not happen.
 func Run(ctx context.Context, s System, load Load) (*Result, error) {
 	if err := load.Validate(); err != nil {
 		return nil, err
@@ -44,11 +47,17 @@ func Run(ctx context.Context, s System, load Load) (*Result, error) {
 		return nil, cmp.Or(supplyError(ctx), fmt.Errorf("benchmarks: connect: %w", err))
 	}
 	faultErr := r.drive(ctx, cancel)
+	if faultErr == nil && r.inject != nil {
+		faultErr = r.inject.confirm()
+	}
 	res := r.result(ctx)
 	res.Batch = r.gen.batchMax()
 	checking, done := context.WithTimeout(context.WithoutCancel(ctx), checkLimit)
 	defer done()
 	r.check(checking, res)
+	if faultErr != nil && res.Unsafe == "" {
+		res = nil
+	}
 	return res, cmp.Or(supplyError(ctx), faultErr)
 }
 

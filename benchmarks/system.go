@@ -127,6 +127,18 @@ type launching interface {
 	Launch(ctx context.Context, how Failure) error
 }
 
+// limited is a Faulty that knows which failures it cannot produce.
+type limited interface {
+	// CanFail returns why a replica cannot fail in this way, and recover afterwards if recovers is set, or nil.
+	CanFail(how Failure, recovers bool) error
+}
+
+// witnessing is a Failing that sees what its failures do.
+type witnessing interface {
+	// TookEffect reports whether the failures of Fail have changed anything, such as a message or a sync.
+	TookEffect() (bool, error)
+}
+
 // restarting is a Faulty whose replicas can shut down gracefully.
 type restarting interface {
 	// Restart shuts a replica down, starts it again, and waits until all replicas are ready.

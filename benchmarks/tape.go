@@ -54,7 +54,11 @@ func (t *Tape) Plan(at func(time.Duration, func()), end func(error)) {
 	at(l.total(), func() {
 		t.gap = t.rec.markGap(l.total())
 		t.after.system = t.counters()
-		end(nil)
+		if t.inject == nil {
+			end(nil)
+		} else {
+			end(t.inject.confirm())
+		}
 	})
 }
 

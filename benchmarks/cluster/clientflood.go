@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"errors"
+
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/crypto"
 	"github.com/twothirds-bft/twothirds/internal/lab/inject"
@@ -15,14 +17,14 @@ type floodSpec struct {
 	Primary int      `json:"primary"`
 }
 
-// start starts the flood in this process. It returns a function that ends the flood.
-func (s *floodSpec) start(network *memory.Network) (stop func(), err error) {
+// flood returns the flood for this process.
+func (s *floodSpec) flood(network *memory.Network) *inject.ClientFlood {
 	f := &inject.ClientFlood{Genesis: s.Config.genesis(), Primary: keyOf("replica", s.Primary).Public()}
 	f.Members = members(&f.Genesis, s.Addrs)
 	f.Connect = func(key *crypto.PrivateKey, cfg transport.Config) (transport.Endpoint, error) {
 		return s.Config.connectClient(network, key, cfg)
 	}
-	return f.Start()
+	return f
 }
 
 // floodClients starts a client flood that lasts until endFlood. In a multi-process cluster the flood is a process with
@@ -35,15 +37,24 @@ func (c *Cluster) floodClients(primary int) error {
 	}
 	s := &floodSpec{Config: c.cfg, Addrs: c.addrs, Primary: primary}
 	if c.cfg.Class != "A" {
-		stop, err := s.start(c.network)
+		f := s.flood(c.network)
+		stop, err := f.Start()
 		if err == nil {
-			c.stopFlood = func() error { stop(); return nil }
+			c.stopFlood = func() error {
+				stop()
+				c.affected = f.Effects() > 0
+				return nil
+			}
 		}
 		return err
 	}
 	p, _, err := startProcess(&c.cfg, string(benchmarks.ClientFlood), question{Flood: s})
 	if err == nil {
-		c.stopFlood = p.Kill
+		c.stopFlood = func() error {
+			a, err := p.ask(question{})
+			c.affected = a.Report.Effects > 0
+			return errors.Join(err, p.Kill())
+		}
 	}
 	return err
 }

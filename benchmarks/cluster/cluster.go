@@ -42,6 +42,8 @@ type Cluster struct {
 	clients []*client.Client // every client dialled so far, kept for its counters
 	closed  bool
 
+	affected bool // an injected failure has changed something
+
 	usage        usage
 	orderedReads atomic.Uint64 // reads that clients were told to submit as operations
 
@@ -206,6 +208,7 @@ func (c *Cluster) ask(ctx context.Context, i int) (report, error) {
 		return s.absent()
 	}
 	r, err := s.member.report(ctx)
+	c.affected = c.affected || r.Effects > 0
 	if err == nil && r.Fetched {
 		s.lost = c.renew(i)
 		return s.absent()

@@ -42,6 +42,7 @@ type deployed struct {
 	reading sync.WaitGroup
 
 	injected  []func() (effects uint64, err error) // the failures that the harness does not verify
+	severed   []int                                // the replicas whose links fail
 	stopFlood func()
 	unchecked []string
 	work      *benchmarks.Work
@@ -122,6 +123,11 @@ func (d *deployed) Launch(ctx context.Context, how benchmarks.Failure) error {
 	}
 	if err := d.awaitReady(ctx); err != nil {
 		return err
+	}
+	if cfg.Needs == harness.Adversary {
+		if err := d.remote.Probe(ctx, 0, how); err != nil {
+			return fmt.Errorf("%w: %w", ErrConfig, err)
+		}
 	}
 	return d.setUp(ctx)
 }

@@ -3,8 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/twothirds-bft/twothirds/benchmarks"
 	"github.com/twothirds-bft/twothirds/benchmarks/regions"
@@ -93,7 +93,7 @@ func (d *deployed) back(i int, newProcess bool) {
 
 func (d *deployed) Kill(i int) error {
 	d.leave(i)
-	return d.hosts.Kill(i)
+	return d.hosts.Crash(i)
 }
 
 func (d *deployed) Pause(i int) error {
@@ -106,12 +106,15 @@ func (d *deployed) Resume(i int) error {
 	return d.hosts.Resume(i)
 }
 
-func (d *deployed) Start(i int) error { return d.start(i) }
-
-func (d *deployed) start(i int, args ...string) error {
-	if err := d.hosts.Start(i, args...); err != nil {
+func (d *deployed) Start(i int) error {
+	if err := d.hosts.Start(i); err != nil {
 		return err
 	}
+	return d.awaitBack(i)
+}
+
+// awaitBack waits until the new process of a replica answers.
+func (d *deployed) awaitBack(i int) error {
 	defer d.back(i, true)
 	return d.await(context.Background(), i, "/status")
 }
@@ -120,7 +123,10 @@ func (d *deployed) Forget(i int) error {
 	if err := d.hosts.Wipe(i); err != nil {
 		return err
 	}
-	return d.start(i, "--learn")
+	if err := d.hosts.StartNew(i, true); err != nil {
+		return err
+	}
+	return d.awaitBack(i)
 }
 
 func (d *deployed) Restart(i int) error {
@@ -128,7 +134,7 @@ func (d *deployed) Restart(i int) error {
 	if err := d.hosts.Stop(i); err != nil {
 		return err
 	}
-	if err := d.start(i); err != nil {
+	if err := d.Start(i); err != nil {
 		return err
 	}
 	return d.awaitReady(context.Background())
@@ -148,7 +154,11 @@ func (d *deployed) Replace(i int) error {
 func (d *deployed) Fail(i int, how benchmarks.Failure) error {
 	switch {
 	case inNetwork(how):
-		return d.failLinks(i, how)
+		c, err := d.sever(i, how)
+		if err != nil {
+			return err
+		}
+		return d.hosts.SetNetwork(c)
 	case how == benchmarks.ClientFlood:
 		return d.flood(i)
 	}
@@ -156,10 +166,12 @@ func (d *deployed) Fail(i int, how benchmarks.Failure) error {
 	return d.remote.Fail(context.Background(), i, how)
 }
 
-func (d *deployed) failLinks(i int, how benchmarks.Failure) error {
+// sever adds a replica to those whose links fail, and returns the network with the failures of all.
+func (d *deployed) sever(i int, how benchmarks.Failure) (network.Conditions, error) {
+	d.severed = append(d.severed, i)
 	world, err := regions.Config{Map: "world"}.Places(d.cfg.Replicas)
 	if err != nil {
-		return err
+		return network.Conditions{}, err
 	}
 	c := d.conditions()
 	for from := range d.cfg.Replicas {
@@ -170,11 +182,11 @@ func (d *deployed) failLinks(i int, how benchmarks.Failure) error {
 			case how == benchmarks.Regions: // it always affects all replicas
 				link.Delay = world.Delay(world.Replica(from), world.Replica(to))
 			default:
-				link.Cut = from == i || to == i && how == benchmarks.Isolation
+				link.Cut = slices.Contains(d.severed, from) || slices.Contains(d.severed, to) && how == benchmarks.Isolation
 			}
 		}
 	}
-	return d.hosts.SetNetwork(c)
+	return c, nil
 }
 
 func (d *deployed) flood(primary int) error {
@@ -192,6 +204,7 @@ func (d *deployed) flood(primary int) error {
 func (d *deployed) Heal(i int) error {
 	switch {
 	case inNetwork(d.how):
+		d.severed = nil
 		return d.hosts.SetNetwork(d.conditions())
 	case d.stopFlood != nil:
 		d.stopFlood()
@@ -200,14 +213,14 @@ func (d *deployed) Heal(i int) error {
 	return d.remote.Heal(context.Background(), i)
 }
 
-// tookEffect returns an error if the injected failures changed nothing.
-func (d *deployed) tookEffect() (err error) {
+// TookEffect relies on the harness for failures of links, because it probes each one.
+func (d *deployed) TookEffect() (_ bool, err error) {
 	for _, effects := range d.injected {
 		n, failed := effects()
 		if n > 0 {
-			return nil
+			return true, nil
 		}
-		err = cmp.Or(failed, err, fmt.Errorf("the fault (%s) had no effect; increase the load or the duration", d.how))
+		err = cmp.Or(err, failed)
 	}
-	return err
+	return inNetwork(d.how), err
 }

@@ -22,10 +22,27 @@ func TestDeployedNetwork(t *testing.T) {
 	require.Equal(t, []float64{8e6, 8e6, 8e6, 8e6, 8e6}, c.Bandwidth)
 }
 
-func TestFaultWithoutEffectIsAnError(t *testing.T) {
+func TestDeployedSeesEffects(t *testing.T) {
 	var effects uint64
 	d := &deployed{injected: []func() (uint64, error){func() (uint64, error) { return effects, nil }}}
-	require.ErrorContains(t, d.tookEffect(), "no effect")
-	effects = 1
-	require.NoError(t, d.tookEffect())
+	for effects = range uint64(2) {
+		effective, err := d.TookEffect()
+		require.NoError(t, err)
+		require.Equal(t, effects > 0, effective)
+	}
+}
+
+func TestOutageCutsAllReplicas(t *testing.T) {
+	d, err := newDeployed(Config{}, Deployment{Program: "p"}, false, nil)
+	require.NoError(t, err)
+	var c network.Conditions
+	for i := range 4 {
+		c, err = d.sever(i, benchmarks.Isolation)
+		require.NoError(t, err)
+	}
+	for from := range 4 {
+		for to := range 4 {
+			require.Equal(t, from != to, c.Links[from][to].Cut, "from %d to %d", from, to)
+		}
+	}
 }

@@ -56,15 +56,50 @@ func (c *Cluster) newest() (best report) {
 // Kill implements benchmarks.Faulty. In a single-process cluster the replica loses its links and shuts down, which
 // looks like a crash to the others.
 func (c *Cluster) Kill(i int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
-	defer cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, _ = c.ask(ctx, i) // save its counters
+	if err := c.alive(i); err != nil {
+		return err
+	}
+	return c.end(i)
+}
+
+// alive saves the counters of a replica, and returns an error if it is not running. A fault must leave a replica alone
+// that has stopped by itself, so that Check finds it. The caller holds c.mu.
+func (c *Cluster) alive(i int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	defer cancel()
+	if r, _ := c.ask(ctx, i); r.Err != "" {
+		return fmt.Errorf("%w: %s", errSilent, r.Err)
+	}
 	if c.slots[i].member == nil {
 		return errSilent
 	}
-	return c.end(i)
+	return nil
+}
+
+// CanFail returns why a replica cannot fail in this way, and recover afterwards if recovers is set, or nil.
+func (c *Cluster) CanFail(how benchmarks.Failure, recovers bool) error {
+	switch how {
+	case benchmarks.Crash, benchmarks.Silence, benchmarks.Oblivion:
+		pauses := how == benchmarks.Silence && (c.cfg.Class == "A" || c.relay != nil)
+		losesLog := how == benchmarks.Crash && c.cfg.Class == "A" && c.cfg.Log == "memory"
+		if recovers && !pauses && (losesLog || c.cfg.Log == "recent") {
+			return fmt.Errorf("%w: a replica cannot restart because its log is in memory; use --log wal", errors.ErrUnsupported)
+		}
+		return nil
+	case benchmarks.ClientFlood:
+		return nil
+	}
+	return inject.Supports(how, c.cfg.Signed, c.cfg.Log == "wal")
+}
+
+// TookEffect reports whether the failures of Fail have changed anything. A flood of clients counts once it has ended.
+func (c *Cluster) TookEffect() (bool, error) {
+	c.newest() // asks all replicas
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.affected, nil
 }
 
 // end stops a replica. The caller holds c.mu.
@@ -83,8 +118,8 @@ func (c *Cluster) end(i int) error {
 // Start implements benchmarks.Faulty. A replica cannot restart with a "recent" log, or with a "memory" log that was
 // lost with its process.
 func (c *Cluster) Start(i int) error {
-	if c.cfg.Log == "recent" || c.cfg.Class == "A" && c.cfg.Log == "memory" {
-		return fmt.Errorf("%w: replica %d cannot restart because its log was in memory; use --log wal", errors.ErrUnsupported, i)
+	if err := c.CanFail(benchmarks.Crash, true); err != nil {
+		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,14 +167,14 @@ func (c *Cluster) Resume(i int) error {
 }
 
 func (c *Cluster) signal(i int, do func(member) error, paused bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
-	defer cancel()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, _ = c.ask(ctx, i) // save its counters
 	s := &c.slots[i]
 	if s.member == nil {
 		return fmt.Errorf("%w: replica %d is not running", errors.ErrUnsupported, i)
+	}
+	if err := c.alive(i); err != nil {
+		return err
 	}
 	if err := do(s.member); err != nil {
 		return err

@@ -13,12 +13,12 @@ import (
 
 // Deployment says which program the replicas of Measure run, and where. By default they run on loopback.
 type Deployment struct {
-	// Program is an executable that calls twothirds.Main, or the directory of its main package. Byzantine faults and
+	// Program is an executable that runs a replica, or the directory of its main package. Byzantine faults and
 	// most costs need a directory, or an executable that was built with the tag twothirds_adversary. If only Args is
 	// set, the replicas run the current program.
 	Program string
-	// Args replaces the command line "node --config {config}". In it, {config} is a replica's node.toml, {dir} its
-	// directory and {id} its id.
+	// Args replaces the command line of twothirds.Main, "node --config {config}". In it, {config} is a replica's
+	// node.toml, {dir} its directory and {id} its id.
 	Args []string
 	// InitialData is given to the application in the genesis; see message.Genesis.
 	InitialData string
@@ -38,9 +38,9 @@ type Deployment struct {
 // set unless the program runs Application. The replicas are processes with TLS and logs in files, so cfg.Class and
 // cfg.Command do not apply. All clients are in one region, by default that of replica 0.
 //
-// If the deployment cannot produce load.Fault, Measure starts no replica, and the error wraps ErrConfig or
-// benchmarks.ErrLoad. If something fails after the measurement, it returns both a result and an error. After a failure
-// it keeps the replicas' data, and the error says where.
+// If the deployment cannot produce load.Fault, Measure applies no load, and the error wraps ErrConfig or
+// benchmarks.ErrLoad. It may return both a result and an error, as benchmarks.Run does. After a failure it keeps the
+// replicas' data, and the error says where.
 func Measure(ctx context.Context, cfg Config, on Deployment, load benchmarks.Load) (*benchmarks.Result, error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
@@ -52,10 +52,7 @@ func Measure(ctx context.Context, cfg Config, on Deployment, load benchmarks.Loa
 	if why := d.stopped(); r == nil && why != nil {
 		err = why
 	}
-	if err == nil && !r.Interrupted {
-		err = d.tookEffect()
-	}
-	failed := err != nil && ctx.Err() == nil && !errors.Is(err, benchmarks.ErrLoad)
+	failed := err != nil && ctx.Err() == nil && !errors.Is(err, benchmarks.ErrLoad) && !errors.Is(err, ErrConfig)
 	if d.keep = d.hosts != nil && (failed || r != nil && r.Unsafe+r.Behind != ""); d.keep {
 		err = errors.Join(err, fmt.Errorf("the replicas' data and output remain in %s", strings.Join(d.hosts.Dirs(), ", ")))
 	}

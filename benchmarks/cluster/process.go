@@ -20,7 +20,7 @@ import (
 
 // The benchmark controls a replica process with JSON over its standard input and output. It sends the spec, then the
 // addresses of all replicas, and then requests for reports and commands that inject or heal failures. The process of a
-// client flood gets a single question, which starts it.
+// client flood starts with its first question, and answers later ones with its effects.
 type question struct {
 	Spec  *spec              `json:"spec,omitempty"`
 	Addrs []string           `json:"addrs,omitempty"`
@@ -41,6 +41,7 @@ type answer struct {
 // Serve is the main function of a replica's process. It returns when in reaches its end.
 func Serve(in io.Reader, out io.Writer) error {
 	var r *replica
+	var flood *inject.ClientFlood
 	var stopFlood func()
 	defer func() {
 		if stopFlood != nil {
@@ -67,7 +68,10 @@ func Serve(in io.Reader, out io.Writer) error {
 				r, a.Addr = made, made.addr()
 			}
 		case q.Flood != nil:
-			stopFlood, err = q.Flood.start(nil)
+			flood = q.Flood.flood(nil)
+			stopFlood, err = flood.Start()
+		case flood != nil:
+			a.Report.Effects = flood.Effects()
 		case q.Memory:
 			a.Memory = benchmarks.ProcessMemory()
 		case r == nil:

@@ -63,7 +63,13 @@ func (c *Cluster) Replace(i int) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Kill(i); !errors.Is(err, pbft.ErrRemoved) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_ = c.alive(i) // a member that has left stops by itself
+	if c.slots[i].member == nil {
+		return errSilent
+	}
+	if err := c.end(i); !errors.Is(err, pbft.ErrRemoved) {
 		return err
 	}
 	return nil

@@ -45,6 +45,7 @@ type report struct {
 	State     string              `json:"state"`
 	Err       string              `json:"err,omitempty"`
 	Fetched   bool                `json:"fetched,omitempty"` // it has stopped after a state transfer and must be restarted
+	Effects   uint64              `json:"effects,omitempty"` // of the injected failures
 	Pause     time.Duration       `json:"pause_ns,omitempty"`
 	Counters  benchmarks.Counters `json:"counters"`
 }
@@ -200,7 +201,7 @@ func (r *replica) report(ctx context.Context) (report, error) {
 	seq, digest, err := r.pbft.State(ctx)
 	switch stopped := r.pbft.Err(); {
 	case errors.Is(stopped, pbft.ErrStateFetched):
-		return report{Fetched: true}, nil
+		return report{Fetched: true, Effects: r.faults.Effects()}, nil
 	case stopped != nil:
 		return report{Err: stopped.Error()}, nil //nolint:nilerr // the report has the error
 	case err != nil:
@@ -211,6 +212,7 @@ func (r *replica) report(ctx context.Context) (report, error) {
 	if r.pbft.Members().Epoch() > 0 { // each epoch begins in view 0, and the benchmark counts changes of the primary
 		rep.View = s.Stats.Views
 	}
+	rep.Effects = r.faults.Effects()
 	rep.Handovers = s.Stats.Handovers
 	rep.Counters = r.faults.Counters()
 	rep.Counters.Blocks, rep.Counters.Executed = r.app.blocks.Load(), r.app.executed.Load()

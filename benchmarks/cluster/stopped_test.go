@@ -19,6 +19,8 @@ func TestCheckFindsAReplicaThatHasStopped(t *testing.T) {
 
 			require.NoError(t, c.slots[2].member.Kill()) // without telling the cluster
 
+			require.ErrorContains(t, c.Kill(2), reason, "a fault cannot hit it")
+			require.ErrorContains(t, c.Pause(2), reason)
 			err = c.Check(t.Context(), 0, 0)
 			require.ErrorContains(t, err, "replica 2 stopped")
 			require.ErrorContains(t, err, reason)

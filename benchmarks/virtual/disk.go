@@ -31,7 +31,7 @@ func (d *disk) die() {
 const recordBytes = 256
 
 func (d *disk) sync() {
-	if d.busy || d.release.Len() == 0 || d.r.failing == benchmarks.StalledDisk {
+	if d.busy || d.release.Len() == 0 || d.r.fails(benchmarks.StalledDisk) {
 		return
 	}
 	d.busy = true

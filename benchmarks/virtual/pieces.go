@@ -15,7 +15,7 @@ import (
 // disperse sends a proposal's body in pieces.
 func (r *replica) disperse(body *message.Body) {
 	list := dispersal.Split(r.w.door.Members(), body)
-	if r.failing == benchmarks.InvalidPieces {
+	if r.fails(benchmarks.InvalidPieces) {
 		var pieces []*message.Piece
 		for _, s := range list {
 			s.Piece.Data[len(s.Piece.Data)/2]++
@@ -46,7 +46,7 @@ func (r *replica) forwarding(list []dispersal.Send) (cost time.Duration) {
 
 // workOnPieces forwards pieces, and decodes bodies outside the protocol loop.
 func (r *replica) workOnPieces(work dispersal.Work) {
-	if r.failing == benchmarks.FalsePieces {
+	if len(work.Forward) > 0 && r.fails(benchmarks.FalsePieces) {
 		for i, s := range work.Forward {
 			work.Forward[i].Piece = r.w.forge(s.Piece)
 		}

@@ -285,17 +285,30 @@ func (s system) Resume(i int) error {
 	return nil
 }
 
-// Fail implements benchmarks.Failing for failures of links, disks, replies and pieces, and for Config.Faulty. Other
-// Byzantine behaviour is not simulated.
+// Fail implements benchmarks.Failing for Config.Faulty, and for what CanFail accepts.
 func (s system) Fail(i int, how benchmarks.Failure) error {
 	if strings.HasPrefix(string(how), faulty.Prefix) {
 		s.w.replicas[i].corrupt()
-		return nil
-	}
-	switch how {
-	case benchmarks.Isolation, benchmarks.Muteness, benchmarks.Loss, benchmarks.StalledDisk,
-		benchmarks.NoReplies, benchmarks.LateReplies, benchmarks.FalseReplies, benchmarks.FalsePieces, benchmarks.InvalidPieces:
+	} else {
 		s.w.replicas[i].failing = how
+	}
+	return nil
+}
+
+// fails reports whether the replica has this failure. If so, the caller must give it an effect.
+func (r *replica) fails(how benchmarks.Failure) bool {
+	r.w.affected = r.w.affected || r.failing == how
+	return r.failing == how
+}
+
+// TookEffect tells package benchmarks whether a failure has changed anything.
+func (s system) TookEffect() (bool, error) { return s.w.affected, nil }
+
+// CanFail accepts failures of processes, links, disks, replies and pieces. Other Byzantine behaviour is not simulated.
+func (s system) CanFail(how benchmarks.Failure, _ bool) error {
+	switch how {
+	case benchmarks.Crash, benchmarks.Silence, benchmarks.Isolation, benchmarks.Muteness, benchmarks.Loss, benchmarks.StalledDisk,
+		benchmarks.NoReplies, benchmarks.LateReplies, benchmarks.FalseReplies, benchmarks.FalsePieces, benchmarks.InvalidPieces:
 		return nil
 	}
 	return fmt.Errorf("%w: %s cannot be simulated; use --class A or B", errors.ErrUnsupported, how)

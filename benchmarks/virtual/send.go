@@ -135,11 +135,8 @@ const lossPercent = 1
 
 // loses decides whether to drop an outgoing frame.
 func (r *replica) loses() bool {
-	switch r.failing {
-	case benchmarks.Isolation, benchmarks.Muteness:
-		return true
-	case benchmarks.Loss:
-		return r.w.rng.IntN(100) < lossPercent
+	if r.failing == benchmarks.Loss && r.w.rng.IntN(100) >= lossPercent {
+		return false
 	}
-	return false
+	return r.fails(benchmarks.Isolation) || r.fails(benchmarks.Muteness) || r.fails(benchmarks.Loss)
 }

@@ -157,6 +157,22 @@ func TestLinksFail(t *testing.T) {
 	load.Fault = "censoring-primary"
 	_, err := virtual.Run(t.Context(), virtual.Config{}, load)
 	require.ErrorIs(t, err, errors.ErrUnsupported)
+	require.ErrorIs(t, err, benchmarks.ErrLoad, "it is refused before the load")
+}
+
+// Only a primary whose link is saturated disperses blocks, so only then can pieces be false.
+func TestFalsePiecesNeedDispersal(t *testing.T) {
+	longtest.Slow(t)
+	for _, fault := range []string{"lying-relays", "invalid-pieces"} {
+		load := benchmarks.Load{Clients: 8, Outstanding: 16, Payload: 16 << 10, For: 3 * time.Second, Fault: fault}
+		cfg := virtual.Config{Bandwidth: 5e6}
+		require.NotNil(t, play(t, cfg, load).Fault)
+
+		cfg.NoDispersal = true
+		r, err := virtual.Run(t.Context(), cfg, load)
+		require.ErrorContains(t, err, "no block was dispersed")
+		require.Nil(t, r)
+	}
 }
 
 // When the view rotation reaches a permanently silent replica again, the primary before it has just failed too. The

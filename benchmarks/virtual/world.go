@@ -40,6 +40,7 @@ type world struct {
 	wrong    error                    // the first safety violation
 	scratch  []byte                   // buffer for measure
 	decoded  map[message.Rank]*packet // recent bodies; see replica.decode
+	affected bool                     // an injected failure has changed something
 	tape     *benchmarks.Tape
 	origin   clock.Instant // start of the warm-up
 
