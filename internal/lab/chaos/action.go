@@ -15,6 +15,7 @@ type action struct {
 	ids, others []int // Victims and Others, by id
 	from        time.Duration
 	heal        func() error
+	hit         bool // it was injected, and has not turned out to lack its effect
 }
 
 func (a *action) onLinks() bool {
@@ -39,16 +40,41 @@ func (a *action) begin() (err error) {
 		a.ids = []int{a.primary()}
 	}
 	if len(a.ids) == 0 {
-		a.say(fmt.Sprintf("%s: left out, because another fault holds its replica", a.Kind))
+		a.miss("its turn, because another fault held its replica")
 		return nil
 	}
 	a.from, a.active = a.meter.now(), append(a.active, a)
-	a.say(fmt.Sprintf("%s: %s", a.Kind, a.event().Text))
+	a.hit = true
 	if a.onLinks() {
-		return a.cluster.SetNetwork(a.conditions())
+		a.heal = func() error { return a.cluster.SetNetwork(a.conditions()) }
+		err = a.cluster.SetNetwork(a.conditions())
+	} else {
+		a.heal, err = a.strike()
 	}
-	a.heal, err = a.strike()
+	if err != nil {
+		a.hit = false
+		a.say(fmt.Sprintf("could not complete %s: %s", a.Kind, a.event().Text))
+	} else if a.hit {
+		a.say(fmt.Sprintf("%s: %s", a.Kind, a.event().Text))
+	}
 	return err
+}
+
+// miss reports that the fault did not have its full effect, so it does not count.
+func (a *action) miss(what string) {
+	a.hit = false
+	if a.ctx.Err() == nil {
+		a.missed[a.Kind] = what
+		a.say(fmt.Sprintf("%s missed %s", a.Kind, what))
+		a.skipped(fmt.Sprintf("in some rounds, %s missed %s", a.Kind, what))
+	}
+}
+
+// record adds the fault to the result if it has hit.
+func (a *action) record() {
+	if a.hit {
+		a.note(a.event())
+	}
 }
 
 func (a *action) end() error {
@@ -56,10 +82,7 @@ func (a *action) end() error {
 		return nil
 	}
 	a.active = slices.DeleteFunc(a.active, func(o *action) bool { return o == a })
-	defer func() { a.note(a.event()) }()
-	if a.onLinks() {
-		return a.cluster.SetNetwork(a.conditions())
-	}
+	defer a.record()
 	return a.heal()
 }
 
@@ -73,7 +96,7 @@ func (a *action) event() Event {
 	case a.Startup > 0:
 		text += ", and again during startup"
 	case a.Kind == Break:
-		text += fmt.Sprintf(", during a state transfer to %d", a.ids[0])
+		text += fmt.Sprintf(", during or just after a state transfer to %d", a.ids[0])
 		if a.Power {
 			text += ", with a power failure"
 		}

@@ -227,7 +227,9 @@ func TestIdleRunDoesNotPass(t *testing.T) {
 
 	r, err := Run(t.Context(), cfg)
 
-	require.NoError(t, err)
+	require.ErrorContains(t, err, "the logs were not compacted in time")
+	require.NoError(t, r.Failure)
+	require.Zero(t, r.counts()[Break])
 	require.Regexp(t, `^NO WORK WAS DONE: the digest .* Faults not reached: break$`, r.Verdict())
 }
 
@@ -241,5 +243,58 @@ func TestOneChangeOfTheDigestIsWork(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "Passed: no violation was found", r.Verdict())
 		})
+	}
+}
+
+// No replica of this cluster runs, and it has neither disks, relays nor spares.
+func TestFaultThatFailsIsNotCounted(t *testing.T) {
+	cluster, err := harness.Open(t.Context(), harness.Config{Place: harness.Place{Dir: t.TempDir()}, Replicas: 4})
+	require.NoError(t, err)
+	defer cluster.Close(false)
+	for _, k := range kinds {
+		if k.Kind == Amnesia { // it needs no running replica
+			continue
+		}
+		var out strings.Builder
+		r := &runner{cluster: cluster, cfg: Config{Out: &out}, seats: upTo(4), replicas: make([]replica, 4)}
+		r.cfg.Cluster.Args = []string{"no subcommands"}
+		r.ctx, r.fail = context.WithCancelCause(t.Context())
+		a := &action{runner: r, Kind: k.Kind, Victims: []int{1}, Delay: time.Second, Rate: 1e6, Loss: 0.1}
+
+		require.Error(t, a.begin(), k.Kind)
+		a.record()
+
+		require.Empty(t, r.result.Events, k.Kind)
+		require.Regexp(t, `^[^\n]* could not complete [^\n]*\n$`, out.String())
+	}
+}
+
+func TestRunWithoutItsFaultsDoesNotPass(t *testing.T) {
+	for name, c := range map[string]struct {
+		cfg       Config
+		hit, miss bool
+		want      string
+	}{
+		"never drawn":          {},
+		"named, never drawn":   {cfg: Config{Faults: []Kind{Break}}, want: "raise --for"},
+		"always missed":        {miss: true, want: "break missed its moment"},
+		"missed once":          {cfg: Config{Faults: []Kind{Break}}, hit: true, miss: true},
+		"missed in a scenario": {cfg: Config{Script: new(Script)}, hit: true, miss: true, want: "break missed its moment"},
+	} {
+		r := &runner{ctx: t.Context(), cfg: c.cfg, missed: map[Kind]string{}, result: Result{Faults: []Kind{Break}}}
+		r.cfg.Out = t.Output()
+		a := &action{runner: r, Kind: Break, ids: []int{0}, hit: c.hit}
+		a.record()
+		if c.miss {
+			a.hit = true
+			a.miss("its moment")
+			a.record()
+		}
+
+		r.result.Untested = r.untested()
+
+		require.Equal(t, c.hit, len(r.result.Events) == 1, name)
+		require.Equal(t, c.want == "", strings.HasPrefix(r.result.Verdict(), "Passed"), name)
+		require.Contains(t, fmt.Sprint(r.result.Untested), c.want, name)
 	}
 }

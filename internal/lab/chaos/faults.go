@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twothirds-bft/twothirds/internal/lab/inject"
 	"github.com/twothirds-bft/twothirds/internal/server/statuspage"
 )
 
@@ -17,7 +18,7 @@ func (r *runner) provokeMax() time.Duration { return r.cfg.Patience / 6 }
 func (a *action) strike() (heal func() error, err error) {
 	id := a.ids[0]
 	restart := func() error { return a.start(a.ids) }
-	replace := func() error { return a.replace(id) }
+	nothing := func() error { return nil }
 	switch a.Kind {
 	case Pause:
 		return func() error { return a.cluster.Resume(a.ids...) }, a.cluster.Pause(a.ids...)
@@ -29,46 +30,46 @@ func (a *action) strike() (heal func() error, err error) {
 	case Full:
 		return restart, a.fill(id)
 	case Members:
-		return replace, nil
+		return nothing, a.replace(id)
 	case Amnesia:
-		return replace, a.wipe(id)
+		return func() error { return a.replace(id) }, a.wipe(id)
 	case Liar:
 		return func() error { return a.endLie(id) }, a.lie(id)
 	case Break:
 		err = a.awaitTransfer(id)
 	}
-	if err != nil {
-		return nil, err
+	if err != nil || !a.hit {
+		return nothing, err
 	}
 	return restart, a.crash()
 }
 
 // start starts replicas. It does not wait until they answer.
-func (r *runner) start(ids []int, args ...string) error {
+func (r *runner) start(ids []int) error {
 	return each(ids, func(id int) error {
 		x := &r.replicas[id]
 		x.started.Store(true)
 		x.stopped.Store(false)
 		x.mayStop.Store(false)
-		return r.cluster.Start(id, args...)
+		return r.cluster.Start(id)
 	})
 }
 
 // stop stops a replica gracefully.
 func (r *runner) stop(id int) error {
 	// A process that has only just begun does not handle SIGTERM yet.
-	if err := r.awaitEach("has started", []int{id}, func(*statuspage.Report) bool { return true }); err != nil {
+	if err := r.awaitStart(id); err != nil {
 		return err
 	}
 	return r.cluster.Stop(id)
 }
 
 // restart stops a replica gracefully and starts it.
-func (r *runner) restart(id int, args ...string) error {
+func (r *runner) restart(id int) error {
 	if err := r.stop(id); err != nil {
 		return err
 	}
-	return r.start([]int{id}, args...)
+	return r.start([]int{id})
 }
 
 // roll is one step of a rolling restart, as docs/upgrading.md prescribes it.
@@ -81,7 +82,7 @@ func (r *runner) roll(id int) error {
 
 // crash stops the victims at the same time, and verifies their data.
 func (a *action) crash() error {
-	stop := a.cluster.Kill
+	stop := a.cluster.Crash
 	if a.Kind == Power || a.Power {
 		stop = a.cluster.PowerFail
 	}
@@ -103,69 +104,60 @@ func (a *action) crash() error {
 
 // awaitTransfer keeps a replica down until the others have compacted the blocks that it lacks, and starts it. It
 // returns when that replica is downloading a snapshot, or has finished between two polls.
-func (r *runner) awaitTransfer(id int) error {
+func (a *action) awaitTransfer(id int) error {
 	const ahead = 32 // blocks that the replica may hold beyond the decided ones
-	others := slices.DeleteFunc(slices.Clone(r.seats), func(other int) bool { return other == id })
-	if err := r.cluster.Kill(id); err != nil {
+	others := slices.DeleteFunc(slices.Clone(a.seats), func(other int) bool { return other == id })
+	if err := a.cluster.Kill(id); err != nil {
 		return err
 	}
 	var lacked uint64
-	if err := r.awaitEach("answers", others, func(s *statuspage.Report) bool { lacked = max(lacked, s.Decided+ahead); return true }); err != nil {
+	if err := a.awaitEach("answers", others, func(s *statuspage.Report) bool { lacked = max(lacked, s.Decided+ahead); return true }); err != nil {
 		return err
 	}
-	compacted := r.within(r.provokeMax(), func() bool {
+	compacted := a.within(a.provokeMax(), func() bool {
 		return !slices.ContainsFunc(others, func(other int) bool {
-			s := r.status(other)
+			s := a.status(other)
 			return s == nil || s.Room.First <= lacked
 		})
 	})
-	if err := r.start([]int{id}); err != nil {
+	if err := a.start([]int{id}); err != nil {
 		return err
 	}
 	if !compacted {
-		r.missed(Break, "a crash during a state transfer, because the logs were not compacted in time; raise --rate")
+		a.miss("a crash during a state transfer, because the logs were not compacted in time; raise --rate")
 		return nil
 	}
-	r.result.Transfers++
-	return r.awaitEach("downloads a snapshot", []int{id}, func(s *statuspage.Report) bool { return s.Room.Fetching != nil || s.Executed >= lacked })
-}
-
-// missed reports a fault that did not have its full effect.
-func (r *runner) missed(k Kind, what string) {
-	if r.ctx.Err() == nil {
-		r.result.Missed = append(r.result.Missed, k)
-		r.say("  missed " + what)
-		r.skipped("in some rounds, " + what)
-	}
+	a.result.Transfers++
+	return a.awaitEach("downloads a snapshot", []int{id}, func(s *statuspage.Report) bool { return s.Room.Fetching != nil || s.Executed >= lacked })
 }
 
 // fill keeps the disk of a replica full until the replica stops. The space that the log has allocated in advance may
 // last for minutes. A start releases it, so a replica that carries on is restarted, and that space is taken too.
-func (r *runner) fill(id int) error {
-	x := &r.replicas[id]
+func (a *action) fill(id int) error {
+	x := &a.replicas[id]
 	x.mayStop.Store(true)
 	stopped := func() bool {
-		if err := r.cluster.FillDisk(id); err != nil {
-			r.fail(err)
+		if err := a.cluster.FillDisk(id); err != nil {
+			a.fail(err)
 		}
 		return x.stopped.Load()
 	}
-	if !r.within(3*time.Second, stopped) {
-		if err := errors.Join(r.cluster.Kill(id), r.cluster.Start(id)); err != nil {
+	if !a.within(3*time.Second, stopped) {
+		if err := errors.Join(a.cluster.Kill(id), a.cluster.Start(id)); err != nil {
 			return err
 		}
 		// A database such as Pebble does not fail to open, but waits for space.
-		if !r.within(answerMax, stopped) && r.status(id) != nil && !r.within(r.provokeMax(), stopped) {
-			r.missed(Full, "a stop for lack of space, because the replica kept running on its full disk")
+		if !a.within(answerMax, stopped) && a.status(id) != nil && !a.within(a.provokeMax(), stopped) {
+			a.miss("a stop for lack of space, because the replica kept running on its full disk")
 		}
 	}
-	if err := r.cluster.Kill(id); err != nil {
+	if err := a.cluster.Kill(id); err != nil {
 		return err
 	}
-	if err := r.cluster.FreeDisk(id); err != nil {
+	if err := a.cluster.FreeDisk(id); err != nil {
 		return err
 	}
-	return r.verify([]int{id})
+	return a.verify([]int{id})
 }
 
 func (r *runner) wipe(id int) error {
@@ -173,17 +165,16 @@ func (r *runner) wipe(id int) error {
 	if err := r.cluster.Wipe(id); err != nil {
 		return err
 	}
-	return r.start([]int{id}, "--learn")
+	return r.cluster.StartNew(id, true)
 }
 
-// lie restarts a replica with a Byzantine behaviour. A replica that can be healed must neither stop nor be accused.
+// lie gives a replica a Byzantine behaviour. A replica that can be healed must neither stop nor be accused.
 func (a *action) lie(id int) error {
-	x := &a.replicas[id]
-	x.faulty.Store(a.replaces()) // before a watcher can see evidence
-	if err := a.restart(id, "--liar", a.Behaviour); err != nil {
+	if err := a.awaitStart(id); err != nil {
 		return err
 	}
-	if err := a.await(fmt.Sprintf("replica %d runs with --liar", id), func() bool { return a.status(id) != nil || x.stopped.Load() }); err != nil || !a.Lead {
+	a.replicas[id].faulty.Store(a.replaces()) // before a watcher can see evidence
+	if err := a.remote.Fail(a.ctx, id, inject.Behaviour(a.Behaviour)); err != nil || !a.Lead {
 		return err
 	}
 	// Many behaviours concern only a primary. A primary that stops gracefully hands over to the next member.
@@ -202,9 +193,12 @@ func (a *action) lie(id int) error {
 
 // endLie reports whether a Byzantine member has had an effect, and restarts or replaces it.
 func (a *action) endLie(id int) error {
-	if effects, err := a.remote.Effects(a.ctx, id); err != nil || effects == 0 {
-		a.missed(Liar, fmt.Sprintf("the behaviour %s, because it was not seen to change a message", a.Behaviour))
-	} else {
+	switch effects, err := a.remote.Effects(a.ctx, id); {
+	case err != nil:
+		a.miss(fmt.Sprintf("the behaviour %s, because its effect could not be read: %v", a.Behaviour, err))
+	case effects == 0:
+		a.miss(fmt.Sprintf("the behaviour %s, because it changed no message; raise --rate or --for", a.Behaviour))
+	default:
 		a.say(fmt.Sprintf("  replica %d has withheld, delayed or falsified %d messages", id, effects))
 	}
 	if a.replaces() {

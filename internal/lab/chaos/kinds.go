@@ -41,7 +41,7 @@ type kindInfo struct {
 var kinds = []kindInfo{
 	{Crash, 6, 0, "kill -9 of one, several or all replicas, sometimes again during their startup"},
 	{Power, 4, harness.DiskFaults, "the same, and their disks lose what was not synced"},
-	{Break, 1, 0, "a crash or a power failure during a state transfer"},
+	{Break, 1, 0, "a crash or a power failure during or just after a state transfer"},
 	{Stop, 1, 0, "a rolling restart with SIGTERM"},
 	{Pause, 1, 0, "processes are paused"},
 	{Partition, 1, harness.LinkFaults, "the network is split into two sides"},

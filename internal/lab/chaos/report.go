@@ -40,6 +40,8 @@ func (r *Result) Verdict() string {
 		return "Interrupted before the final checks"
 	case r.Warning() != "":
 		return r.Warning() + " No violation was found" + r.missingFaults()
+	case r.Untested != nil:
+		return "NOT TESTED: no violation was found, but a fault was not injected" + r.missingFaults()
 	case r.Incomplete:
 		return "Passed in part: the digests agree, but the acknowledged operations were not checked" + r.missingFaults()
 	case len(r.unreached()) > 0:
@@ -77,9 +79,6 @@ func (r *Result) missingFaults() (text string) {
 // unreached returns the kinds of faults that were never drawn, or that never had their full effect.
 func (r *Result) unreached() []Kind {
 	effective := r.counts()
-	for _, k := range r.Missed {
-		effective[k]--
-	}
 	return slices.DeleteFunc(slices.Clone(r.Faults), func(k Kind) bool { return effective[k] > 0 })
 }
 

@@ -46,6 +46,7 @@ type runner struct {
 	rounds      iter.Seq[Round]
 	seats       []int // the id in each seat
 	active      []*action
+	missed      map[Kind]string // what the last fault of a kind that did not have its full effect has missed
 	unchecked   []string
 
 	mu     sync.Mutex // guards newest, result.Events and result.Unchanged
@@ -80,6 +81,9 @@ func (r *runner) boot() error {
 	}
 	if err := r.awaitReady(r.seats); err != nil {
 		return err
+	}
+	if slices.Contains(r.result.Faults, Liar) {
+		r.lacks[harness.Adversary] = r.remote.Probe(r.ctx, r.seats[0], inject.Behaviour("silent"))
 	}
 	return r.awaitEach("answers", r.seats[:1], func(s *statuspage.Report) bool {
 		r.noSnapshots = s.Room.Floor == "the application has no snapshots"
@@ -182,7 +186,7 @@ func (r *runner) play(round Round) error {
 		}
 		at = s.at
 	}
-	if err := r.awaitEach("has started", r.seats, func(*statuspage.Report) bool { return true }); err != nil {
+	if err := r.awaitStart(r.seats...); err != nil {
 		return err
 	}
 	if err := r.awaitService(); err != nil {

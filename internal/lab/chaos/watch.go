@@ -139,6 +139,10 @@ func (r *runner) awaitEach(what string, ids []int, holds func(*statuspage.Report
 	})
 }
 
+func (r *runner) awaitStart(ids ...int) error {
+	return r.awaitEach("has started", ids, func(*statuspage.Report) bool { return true })
+}
+
 func (r *runner) awaitReady(ids []int) error {
 	return each(ids, func(id int) error {
 		return r.await(fmt.Sprintf("replica %d passes /readyz", id), func() bool { return r.ready(id) })
