@@ -28,7 +28,7 @@ const benchAppHelp = placeHelp + `
 ` + benchUsersHelp + `
 With --app, the costs include a record of executions for the verdict, but not the syncs of your database.
 Counts of bytes, signatures and syncs need the build tag twothirds_adversary. With --app, --namespaces or
---hosts, all clients are in one region, and the run fails if a flood or a fault inside a replica had no effect.
+--hosts, all clients are in one region.
 client-flood and member-flood send your application an operation that it does not know.
 
 With --genesis, bench sends --ops to a cluster that is already running. It injects no fault and checks nothing.
@@ -112,6 +112,9 @@ func (b *bench) resolve(cmd *cobra.Command, args []string) error {
 	}
 	if term := b.cluster.Term; term != 0 && term < benchTermMin {
 		return fmt.Errorf("--term %v: want at least %v, which is four timeouts", term, benchTermMin)
+	}
+	if b.cluster.NoDispersal && (b.load.Fault == "lying-relays" || b.load.Fault == "invalid-pieces") {
+		return fmt.Errorf("--fault %s falsifies dispersed blocks; remove --no-dispersal", b.load.Fault)
 	}
 	p := cfg.Place
 	b.cluster.Dir = cmp.Or(b.cluster.Dir, p.Dir)

@@ -129,7 +129,8 @@ func TestBenchRefusesBeforeItStarts(t *testing.T) {
 		"--genesis g --ops ops --fault killed-primary":              "--fault does not apply",
 		"--app false --ops ops --users 5":                           "--users needs --sign-for",
 		"--app false --ops ops --setup /dev/null":                   "no lines",
-		"stray": "unexpected argument",
+		"--fault lying-relays --no-dispersal":                       "remove --no-dispersal",
+		"stray":                                                     "unexpected argument",
 	} {
 		_, stderr, code := program(t, strings.Fields("bench "+flags)...)
 		require.Equal(t, cli.ExitUsage, code, "%s: %s", flags, stderr)

@@ -12,9 +12,11 @@ import (
 	"github.com/twothirds-bft/twothirds/internal/server/cli"
 )
 
-const placeHelp = `--app names a program that calls twothirds.Main, or the directory of its main package. Arguments after --
-replace its command line, 'node --config {config}'. In them, {config} is a replica's node.toml, {dir} its
-directory, {id} its id and {out} a directory that disk faults do not touch. Keep all data in {dir}.
+const placeHelp = `--app names a program that runs a replica, or the directory of its main package, which is built with the tags
+of GOFLAGS. The program gets the command line of twothirds.Main, 'node --config {config}', unless you pass
+other arguments after --, as for a server on twothirds.Open or twothirds.Run.
+In them, {config} is a replica's node.toml, {dir} its directory, {id} its id and {out} a directory that
+disk faults do not touch. Keep all data in {dir}.
 The replicas use their clocks as if trust_clock were set, and admit any client. They run on loopback, in --namespaces,
 or on --hosts.
 See docs/hosts.md.
