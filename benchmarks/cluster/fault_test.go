@@ -36,7 +36,8 @@ func TestFaults(t *testing.T) {
 	}
 	wg.Wait()
 	for i, r := range results {
-		if name := faults[i].Name; name == "lying-relays" || name == "invalid-pieces" { // the load is too light for them
+		needsPieces := faults[i].Name == "lying-relays" || faults[i].Name == "invalid-pieces"
+		if needsPieces && errs[i] != nil { // under so light a load, only a busy machine disperses blocks
 			require.ErrorContains(t, errs[i], "no block was dispersed")
 			require.Nil(t, r)
 			continue

@@ -32,7 +32,11 @@ func TestBenchmarkingGuide(t *testing.T) {
 		}
 		args := strings.Fields(command)
 		if args[0] == "bench" && !strings.Contains(command, "--class C") {
-			args = append(args, "--warm", "0", "--for", "100ms")
+			length := "100ms"
+			if strings.Contains(command, "--fault ") { // a fault must have time to take effect
+				length = "2s"
+			}
+			args = append(args, "--warm", "0", "--for", length)
 		}
 		stdout, stderr, code := program(t, args...)
 		require.Zero(t, code, "%s%s", line, stderr)
