@@ -17,14 +17,15 @@ type floodSpec struct {
 	Primary int      `json:"primary"`
 }
 
-// flood returns the flood for this process.
-func (s *floodSpec) flood(network *memory.Network) *inject.ClientFlood {
-	f := &inject.ClientFlood{Genesis: s.Config.genesis(), Primary: keyOf("replica", s.Primary).Public()}
+// start starts the flood in this process. It also returns a function that ends the flood.
+func (s *floodSpec) start(network *memory.Network) (f *inject.ClientFlood, stop func(), err error) {
+	f = &inject.ClientFlood{Genesis: s.Config.genesis(), Primary: keyOf("replica", s.Primary).Public()}
 	f.Members = members(&f.Genesis, s.Addrs)
 	f.Connect = func(key *crypto.PrivateKey, cfg transport.Config) (transport.Endpoint, error) {
 		return s.Config.connectClient(network, key, cfg)
 	}
-	return f
+	stop, err = f.Start()
+	return f, stop, err
 }
 
 // floodClients starts a client flood that lasts until endFlood. In a multi-process cluster the flood is a process with
@@ -37,8 +38,7 @@ func (c *Cluster) floodClients(primary int) error {
 	}
 	s := &floodSpec{Config: c.cfg, Addrs: c.addrs, Primary: primary}
 	if c.cfg.Class != "A" {
-		f := s.flood(c.network)
-		stop, err := f.Start()
+		f, stop, err := s.start(c.network)
 		if err == nil {
 			c.stopFlood = func() error {
 				stop()

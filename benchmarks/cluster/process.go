@@ -68,8 +68,7 @@ func Serve(in io.Reader, out io.Writer) error {
 				r, a.Addr = made, made.addr()
 			}
 		case q.Flood != nil:
-			flood = q.Flood.flood(nil)
-			stopFlood, err = flood.Start()
+			flood, stopFlood, err = q.Flood.start(nil)
 		case flood != nil:
 			a.Report.Effects = flood.Effects()
 		case q.Memory:
