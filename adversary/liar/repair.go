@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/twothirds-bft/twothirds/adversary/internal/merkle"
 	"github.com/twothirds-bft/twothirds/internal/protocol/dispersal"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/snapshot"
@@ -57,7 +58,7 @@ func (e *Env) repairHolder(x field) {
 		if value == &m.Size && e.Draw("fit", 2) == 1 {
 			e.fitData(m)
 		}
-		m.Root = rootOf(m)
+		m.Root = merkle.RootOf(m)
 	case *message.State:
 		if manifest, err := snapshot.ParseManifest(m.Data); err == nil {
 			m.Root = manifest.Root()
@@ -92,21 +93,6 @@ func repairProofs(m *message.Blocks) {
 func (e *Env) proposalOf(b *message.Body) message.Message {
 	h := &b.Header
 	return e.signed(&message.Prepare{Epoch: h.Epoch, View: h.View, Base: e.base(h.View), Seq: h.Seq, Chain: b.Parent.Extend(h.Digest())})
-}
-
-// rootOf returns the root to which the data and the path of a piece lead.
-func rootOf(p *message.Piece) message.Digest {
-	leaf := &message.Piece{Data: p.Data}
-	message.SealPieces([]*message.Piece{leaf})
-	node := leaf.Root
-	for level, sibling := range p.Path {
-		if p.Index>>level&1 == 0 {
-			node = node.Extend(sibling)
-		} else {
-			node = sibling.Extend(node)
-		}
-	}
-	return node
 }
 
 // fitData gives a piece the length that its size calls for, unless that is huge.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/twothirds-bft/twothirds/adversary/checker"
+	"github.com/twothirds-bft/twothirds/adversary/internal/merkle"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 
@@ -52,6 +53,8 @@ func (o *oracle) recheckParts(m message.Message, epoch message.Epoch) error {
 		if m.Payload != nil { // otherwise the replica keeps it as evidence
 			return o.recheckBlock(&message.BlockData{Header: m.Header, Raw: m.Raw})
 		}
+	case *message.Piece:
+		return recheckPiece(m)
 	case *message.Requests:
 		return o.epochs[epoch].checker.Batch(message.AppendBatch(nil, m.List))
 	case *message.EpochStatus:
@@ -59,6 +62,14 @@ func (o *oracle) recheckParts(m message.Message, epoch message.Epoch) error {
 			_, err := o.epochs[epoch].checker.Next(message.AppendEpochCerts(nil, *m.Cert))
 			return err
 		}
+	}
+	return nil
+}
+
+// recheckPiece verifies that the root of a piece covers its data at its index (spec P3).
+func recheckPiece(m *message.Piece) error {
+	if m.Index>>len(m.Path) != 0 || merkle.RootOf(m) != m.Root {
+		return errors.New("its path does not lead to its root")
 	}
 	return nil
 }

@@ -123,12 +123,11 @@ func (g *gen) withForger(behaviour string) string {
 	if len(g.o.Behaviours) > 0 || g.barred["forger"] {
 		return behaviour
 	}
-	percent := uint64(forgerPercent)
-	if g.s.Dispersal { // only these runs have pieces to forge
-		percent *= 2
+	switch {
+	case g.has["forger"] || chance(g.src, "forger", forgerPercent):
+		return "compose(" + behaviour + ",forge)"
+	case g.s.Dispersal && chance(g.src, "pieces", 40): // a primary that forges its votes is convicted before it has dispersed much
+		return oneOf(g.src, "alone", "only(piece,forge)", "compose("+behaviour+",only(piece,forge))")
 	}
-	if !g.has["forger"] && !chance(g.src, "forger", percent) {
-		return behaviour
-	}
-	return "compose(" + behaviour + ",forge)"
+	return behaviour
 }

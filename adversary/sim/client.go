@@ -89,7 +89,6 @@ func (c *simClient) startWith(setBack bool) {
 	if setBack {
 		nonce = c.user.lastNonce - uint64(clock.Millisecond)
 	}
-	c.user.setBack = setBack
 	c.user.down = map[message.ReplicaID]bool{}
 	c.ackedInSession, c.following, c.home = 0, newFollowing(), c.chooseHome()
 	c.lateness = lateness{heard: make([]uint64, c.w.sc.Replicas)}
@@ -318,6 +317,9 @@ func (c *simClient) onReply(from message.ReplicaID, view message.View, r *messag
 		c.noteHeard(from)
 		c.onView(c.index(from), view)
 		c.lateness.noteLatency(r)
+		if c.w.hosts[from].faulty && r.Code != message.ReplyOK { // a false refusal may count against the new primary
+			c.targets.replaced = 0
+		}
 	}
 	c.caller.Hear(c.index(from), &message.Replies{View: view, List: []message.Reply{*r}}, c.w.now)
 	c.recordOutcomes()

@@ -15,6 +15,7 @@ import (
 const (
 	clientFloor    = 2 * caller.RetryMin
 	latenessSlack  = clock.Millisecond // for rounding, and for the handshakes of links that are up at once
+	requestHead    = 136               // what a client adds to an operation for its request, signature and length
 	unknownLatency = 3600 * clock.Second
 )
 
@@ -103,7 +104,7 @@ func (c *simClient) noteSent(x *caller.Call) {
 	c.noteEnded(x)
 	l := &c.lateness
 	l.sent = append(l.sent, sentCall{x, l.counted})
-	l.bytes = max(l.bytes, x.Request().Size())
+	l.bytes = max(l.bytes, requestHead+len(x.Request().Op))
 }
 
 // noteEnded records that a call is not outstanding.

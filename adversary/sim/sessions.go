@@ -24,7 +24,7 @@ func (c *simClient) onOpened(x *caller.Call) {
 	c.checkWait(*c.openingSince, 0)
 	c.openingSince = nil
 	switch {
-	case c.reply.Code == message.ReplyRefused && c.user.setBack:
+	case c.reply.Code == message.ReplyRefused && c.w.sc.Calls > 0: // it has a lower nonce than an earlier process
 		c.w.Sometimes(nonceRefused, true)
 		return
 	case c.reply.Code == message.ReplyExpired && c.w.evicts():
@@ -64,7 +64,8 @@ func (s *Scenario) evicts() bool {
 	return s.Sessions > 0 && s.Sessions < s.Clients+others
 }
 
-// evicts is like Scenario.evicts, but also allows for the clients that Byzantine replicas have invented.
+// evicts is like Scenario.evicts, but also allows for the clients that Byzantine replicas have invented, and for a
+// second process with a client's key.
 func (w *World) evicts() bool {
-	return w.sc.evicts() || w.sc.Sessions > 0 && len(w.corruptKeys) > len(w.sc.Byzantine)
+	return w.displaced || w.sc.evicts() || w.sc.Sessions > 0 && len(w.corruptKeys) > len(w.sc.Byzantine)
 }

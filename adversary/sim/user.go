@@ -37,8 +37,8 @@ type user struct {
 	src       Source
 	taken     map[requestKey]bool        // the requests that a link has accepted
 	down      map[message.ReplicaID]bool // the links of this process that have failed
+	calls     int
 	lastNonce uint64
-	setBack   bool // the process has begun with a nonce below that of the open session
 	sentAt    clock.Duration
 }
 
@@ -54,12 +54,17 @@ func (w *World) quiet() clock.Duration {
 	return w.quietTo - w.elapsed()
 }
 
-// impatient draws whether the user makes another call. Those end with the faults, or after the first blocks, so that every
-// run can finish.
+// callsMost bounds a user's further calls. A cancellation leads to a new operation, which may be canceled again.
+const callsMost = 24
+
+// impatient draws whether the user makes another call. divisor makes that rarer than Scenario.Calls says.
 func (c *simClient) impatient(divisor int) bool {
-	w := c.w
-	early := !w.healed() || len(w.oracle.chain) < w.sc.Decisions
-	return w.sc.Calls > 0 && early && c.user.src.Draw("call", uint64(100*divisor)) >= uint64(100*divisor-w.sc.Calls)
+	u, percent := &c.user, c.w.sc.Calls
+	if percent == 0 || u.calls == callsMost || u.src.Draw("call", uint64(100*divisor)) < uint64(100*divisor-percent) {
+		return false
+	}
+	u.calls++
+	return true
 }
 
 // afterSubmit draws the user's calls that follow an operation, which the client has not sent yet.
@@ -92,6 +97,8 @@ func (c *simClient) callAny() {
 		if i := c.index(message.ReplicaID(c.w.sc.Byzantine[0].Replica)); i >= 0 && !c.w.sc.Beyond {
 			c.caller.NoteOtherGenesis(i, errWithdrawn)
 		}
+	case kind == 10 || kind == 11:
+		c.displace()
 	case kind >= 12:
 		c.disconnect()
 	}
@@ -171,6 +178,16 @@ func (c *simClient) close() {
 		c.w.fail("I10", fmt.Sprintf("client %d is closed, but %d of its calls have no outcome", c.id, len(c.open)))
 	}
 	c.startWith(live && !c.w.evicts() && chance(c.user.src, "set-back", 50))
+}
+
+// displace has a second process with the client's key open a session, which ends the client's own at any moment.
+func (c *simClient) displace() {
+	c.w.displaced = true
+	r := message.Request{Type: message.RequestOpen, Client: c.key, Number: c.user.lastNonce + uint64(clock.Millisecond)/3}
+	c.w.issue(c.signer, &r)
+	for _, h := range c.w.hosts {
+		c.sendTo(h, &message.Requests{List: []message.Request{r}})
+	}
 }
 
 // disconnect breaks one link of the client, or all, for a while. The client may learn of that only when a link refuses a request.
