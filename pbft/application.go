@@ -8,7 +8,8 @@ import (
 
 // Application is the replicated state machine. All replicas must compute the same results and digests from the same
 // blocks. So it must not depend on a clock, the machine's time zone, randomness, the order of a map, or I/O whose
-// outcome may differ. Rule C2 of the specification says what happens otherwise.
+// outcome may differ. It must not return or store the text of an error of encoding/json/v2, which each process words at
+// random. Rule C2 of the specification says what happens otherwise.
 //
 // Its methods are never called concurrently. A panic stops the replica and is reported by Err, and so does
 // runtime.Goexit, which a failed assertion of a test calls. The methods may call the replica, but a call that would

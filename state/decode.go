@@ -24,6 +24,7 @@ import "github.com/twothirds-bft/twothirds/state/internal/decode"
 //
 // In edition 0, Decode has the results and errors of Go 1.26's json.Unmarshal, also in a program that a later compiler has
 // built. docs/editions.md explains the build tag twothirds_stdjson, which selects the compiler's json.Unmarshal instead.
+// The error of an UnmarshalJSON method keeps its text, so that method must not return an error of encoding/json/v2.
 // In three cases the outcome still depends on the compiler, so treat a new compiler as a change of the rules:
 //
 //   - An UnmarshalJSON method calls json.Unmarshal. Later editions fix only the text of its error.

@@ -16,7 +16,8 @@ const rowsMax = 1000 // a result with more rows is refused
 // change between releases, and those of json/v2 even between processes.
 type refusal string
 
-func (r refusal) Error() string { return string(r) }
+func (r refusal) Error() string  { return string(r) }
+func (r refusal) result() []byte { return []byte(`{"error":"` + r + `"}`) }
 
 const (
 	errStatement refusal = "there is no such statement"
@@ -101,13 +102,16 @@ func (c conn) call(list map[string]statement, data []byte) (result []byte, refus
 		err = c.run(s.steps[i], collect, params...)
 	}
 	if r, ok := errors.AsType[refusal](err); ok {
-		return []byte(`{"error":"` + r + `"}`), true, nil
+		return r.result(), true, nil
 	}
 	if err != nil {
 		return nil, false, err
 	}
 	result, err = json.Marshal(map[string]any{"rows": rows})
-	return result, false, err
+	if err != nil { // the rows have an infinite number or invalid UTF-8, as they do on every replica
+		return errValue.result(), true, nil
+	}
+	return result, false, nil
 }
 
 // run executes one step, and passes its rows to each.

@@ -108,6 +108,18 @@ func TestRefusedWritesChangeNothing(t *testing.T) {
 	require.Equal(t, refused(errValue), query(t, d, `accounts ["", "all"]`))
 }
 
+// The error of json/v2 would become the answer to a query, and each process words it at random.
+func TestRowsThatAreNotJSONAreRefused(t *testing.T) {
+	d := newDatabase(t)
+	for _, sql := range []string{"SELECT 1e999", "SELECT CAST(x'ff' AS TEXT)"} {
+		result, isRefusal, err := d.writer.call(map[string]statement{"odd": {0, []string{sql}}}, []byte("odd []"))
+
+		require.NoError(t, err)
+		require.True(t, isRefusal)
+		require.Equal(t, refused(errValue), string(result))
+	}
+}
+
 func TestRowsAreBounded(t *testing.T) {
 	d := newDatabase(t)
 	var ops []string

@@ -8,6 +8,7 @@
 //	modules       certain dependencies do not change by accident
 //	pure          the protocol has no goroutine, channel, lock, clock or I/O
 //	order         the order of a map never reaches an output of the protocol
+//	jsonv2        no error of encoding/json/v2 reaches a result or the state
 //	walltime      time comes from package clock
 //	driver        the replica and its simulators drive the core through one package
 //	processes     one package starts and supervises replica processes
