@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/base/describe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 	"github.com/twothirds-bft/twothirds/pbft/session"
@@ -167,9 +168,9 @@ func (c *chronicle) unexecuted() (blocks [][]solo.Op) {
 func (c *chronicle) text(app pbft.Application, last int) string {
 	label := func(op solo.Op) string {
 		if op.Member != (message.PublicKey{}) {
-			return fmt.Sprintf("member %d: %s", op.Client, pbft.DescribeOp(app, op.Data))
+			return fmt.Sprintf("member %d: %s", op.Client, describe.Step(app, op.Data))
 		}
-		return pbft.DescribeOp(app, op.Data)
+		return describe.Step(app, op.Data)
 	}
 	var b strings.Builder
 	number, width, from := 0, 0, max(len(c.entries)-last, 0)

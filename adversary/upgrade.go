@@ -14,6 +14,7 @@ import (
 	"github.com/twothirds-bft/twothirds/adversary/shrink"
 	"github.com/twothirds-bft/twothirds/adversary/sim"
 	"github.com/twothirds-bft/twothirds/adversary/solo"
+	"github.com/twothirds-bft/twothirds/internal/base/describe"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
@@ -177,7 +178,7 @@ func (r releases) play(steps []step, oldest uint32, initialData string) error {
 		case len(a) != 1 || len(b) != 1:
 			return fmt.Errorf("for one operation, Execute returns %d results in the old program and %d in %s; it must return exactly one", len(a), len(b), names[at])
 		default:
-			fmt.Fprintf(&log, "%3d. version %d: %s -> %s", i+1, s.version, pbft.DescribeOp(other, s.op.Data), pbft.DescribeResult(one, s.op.Data, a[0]))
+			fmt.Fprintf(&log, "%3d. version %d: %s -> %s", i+1, s.version, describe.Step(other, s.op.Data), pbft.DescribeResult(one, s.op.Data, a[0]))
 		}
 		what, details := "a different digest", ""
 		switch {

@@ -1,6 +1,6 @@
 package pbft
 
-import "github.com/twothirds-bft/twothirds/pbft/internal/describe"
+import "github.com/twothirds-bft/twothirds/internal/base/describe"
 
 // An Application may describe operations, results and its state in its own words, for errors about diverging replicas
 // and for the reports of package adversary. It implements any of the interfaces below. Without a description, or with

@@ -91,6 +91,8 @@ func (test Test) genesis() genesis { return genesis{test.InitialData, storeprobe
 //
 //   - In the environment, it varies only the locale, HOME, HOSTNAME, LOGNAME, USER, and the names that your package
 //     passes to os.Getenv or os.LookupEnv as literals.
+//   - All replicas share one process, so it misses the texts of the errors of encoding/json/v2, which each process words
+//     at random. It does not wait for the clock that C code reads, as adversary.Check does.
 //   - It notices a variable that Migrate sets only if that depends on the first 32 values of the initial data.
 //     adversary.ForDir finds the other variables, because it starts new processes.
 //   - Indexes are built within a few blocks, so a deadline that the new version adds overlaps a build only if it is due

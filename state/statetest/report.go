@@ -260,9 +260,9 @@ func (in *input) signer() string {
 	return ""
 }
 
-// quote allows more text than pbft.DescribeOp, because a report abbreviates the keys and signatures in it.
+// quote allows more text than pbft.DescribeOp, because any part of a step may be the cause of a failure.
 func quote(data []byte) string {
-	const most = 600
+	const most = 4 << 10
 	text := string(data)
 	switch {
 	case len(text) > most:

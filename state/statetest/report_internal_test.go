@@ -8,7 +8,7 @@ import (
 )
 
 func TestLongValuesLookDifferent(t *testing.T) {
-	prefix := strings.Repeat("a", 1000)
+	prefix := strings.Repeat("a", 5000)
 	one, other := []byte(prefix+"pay 1"), []byte(prefix+"pay 2")
 
 	results := contrastResults(one, other)

@@ -10,10 +10,10 @@ import (
 	"os"
 	"sync"
 
+	"github.com/twothirds-bft/twothirds/internal/base/describe"
 	"github.com/twothirds-bft/twothirds/internal/protocol/exec"
 	"github.com/twothirds-bft/twothirds/internal/store/logstore"
 	"github.com/twothirds-bft/twothirds/pbft/internal/apply"
-	"github.com/twothirds-bft/twothirds/pbft/internal/describe"
 	"github.com/twothirds-bft/twothirds/pbft/message"
 )
 

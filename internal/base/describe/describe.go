@@ -16,13 +16,19 @@ import (
 // The greatest lengths of descriptions, in bytes.
 const (
 	valueMax = 200
+	stepMax  = 4 << 10
 	stateMax = 1 << 20 // of which only the lines that differ are shown
 )
 
 // Op describes an operation. See pbft.DescribeOp.
-func Op(app any, op []byte) string {
+func Op(app any, op []byte) string { return opWithin(app, op, valueMax) }
+
+// Step is like Op for a step that reproduces a failure. Any part of it may be the cause, so it is cut only after 4 KiB.
+func Step(app any, op []byte) string { return opWithin(app, op, stepMax) }
+
+func opWithin(app any, op []byte, limit int) string {
 	d, ok := app.(interface{ DescribeOp(op []byte) string })
-	return quote.Line(value(op, ok, func() string { return d.DescribeOp(op) }))
+	return quote.Line(value(op, limit, ok, func() string { return d.DescribeOp(op) }))
 }
 
 // Result describes the result of an operation. See pbft.DescribeResult.
@@ -30,7 +36,7 @@ func Result(app any, op, result []byte) string {
 	d, ok := app.(interface {
 		DescribeResult(op, result []byte) string
 	})
-	return quote.Line(value(result, ok, func() string { return d.DescribeResult(op, result) }))
+	return quote.Line(value(result, valueMax, ok, func() string { return d.DescribeResult(op, result) }))
 }
 
 // State describes the application's state. See pbft.DescribeState.
@@ -42,15 +48,15 @@ func State(app any) string {
 }
 
 // value returns what the application says about b if it can, or else b itself.
-func value(b []byte, can bool, say func() string) string {
+func value(b []byte, limit int, can bool, say func() string) string {
 	if !can {
-		return plainly(b)
+		return plainly(b, limit)
 	}
 	switch s := unlessPanics(say); {
 	case s == "":
-		return plainly(b)
-	case len(s) > valueMax:
-		return cut(s, valueMax) + identify(b)
+		return plainly(b, limit)
+	case len(s) > limit:
+		return cut(s, limit) + identify(b)
 	default:
 		return s
 	}
@@ -74,12 +80,12 @@ func unlessPanics(say func() string) (s string) {
 }
 
 // plainly shows bytes as text if most of them are, else in hex.
-func plainly(b []byte) string {
+func plainly(b []byte, limit int) string {
 	var s string
-	start := b[:runeStart(b, valueMax)]
+	start := b[:runeStart(b, limit)]
 	switch text := string(start); {
 	case !mostlyText(text):
-		start = b[:min(len(b), valueMax/2)]
+		start = b[:min(len(b), limit/2)]
 		s = fmt.Sprintf("0x%x", start)
 	case strings.ContainsAny(text, `"\`) && strconv.CanBackquote(text):
 		s = "`" + text + "`"
