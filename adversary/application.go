@@ -117,8 +117,9 @@ func catch(f func()) (panicked any) {
 }
 
 // tryApplication tests the application without a cluster: first with the workload, then in child processes that are
-// killed, and then with arbitrary bytes in its operations and queries. Every call uses the same operations.
-func (c *config) tryApplication(x *solo.Tester, app pbft.Application, queries bool, site child.Site) *solo.Fault {
+// killed, and then with arbitrary bytes in its operations and queries. Every call uses the same operations. If there is
+// no fault, later completes the test of the real clock; see [solo.Tester.FindLater].
+func (c *config) tryApplication(x *solo.Tester, app pbft.Application, queries bool, site child.Site) (f *solo.Fault, later func() *solo.Fault) {
 	draw := func(src Source, n uint64) [][]solo.Op {
 		if queries {
 			return c.withQueries(c.draw(src, n), src)
@@ -136,54 +137,66 @@ func (c *config) tryApplication(x *solo.Tester, app pbft.Application, queries bo
 		first.Open = func(string) (pbft.Application, error) { return begin(), nil }
 	}
 	for seed := range rounds {
-		if f := first.Find(draw(sim.Seed(seed+1), soloBlocks), soloTime/soloRounds); f != nil {
-			return f
+		blocks := draw(sim.Seed(seed+1), soloBlocks)
+		if f := first.Find(blocks, soloTime/soloRounds); f != nil {
+			return f, nil
+		}
+		if later == nil {
+			later = first.FindLater(blocks)
 		}
 	}
 	if begin != nil {
 		if f := x.Find(draw(sim.Seed(2), storeBlocks), soloTime/soloRounds); f != nil {
-			return f
+			return f, nil
 		}
 	}
 	forKills := func(round uint64) [][]solo.Op { return draw(sim.Seed(round+2), solo.KillBlocks) }
 	if f := x.Kill(forKills, site.Run, testing.Short() || begin != nil); f != nil {
-		return f
+		return f, nil
 	}
 	for seed := range rounds {
 		src := sim.Seed(seed + 1)
 		if f := first.Find(withArbitraryBytes(draw(src, soloBlocks), src), soloTime/soloRounds); f != nil {
 			f.Text += arbitraryBytesNote
-			return f
+			return f, nil
 		}
 	}
-	return nil
+	return nil, later
 }
 
 // checkApplication fails the test if the application has a bug that shows without a cluster. Otherwise it logs what was
-// tested and what was not.
-func (c *config) checkApplication(t *testing.T, app pbft.Application, queries bool, site child.Site) {
+// tested and what was not, and returns the rest of the test, which must wait for the real clock.
+func (c *config) checkApplication(t *testing.T, app pbft.Application, queries bool, site child.Site) (later func() *solo.Fault) {
 	t.Helper()
 	var f *solo.Fault
 	var tested, untested []string
 	c.mustWatch(t, func() {
 		x := c.tester(t, c.soloCluster())
-		if f = c.tryApplication(x, app, queries, site); f == nil {
+		if f, later = c.tryApplication(x, app, queries, site); f == nil {
 			tested, untested = x.Summary()
 		}
 	})
-	if f != nil {
-		again := "the operations are the same every time"
-		if f.Cause == solo.Killed {
-			again += ", but the moments of the kills are not"
-		}
-		t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (%s)", f.What, f.Text, child.Pattern(t), again)
-	}
+	failOn(t, f)
 	for _, line := range tested {
 		t.Log(line)
 	}
 	for _, line := range untested {
 		t.Log("not tested: " + line)
 	}
+	return later
+}
+
+// failOn fails the test with a fault that has shown without a cluster, unless f is nil.
+func failOn(t *testing.T, f *solo.Fault) {
+	t.Helper()
+	if f == nil {
+		return
+	}
+	again := "the operations are the same every time"
+	if f.Cause == solo.Killed {
+		again += ", but the moments of the kills are not"
+	}
+	t.Fatalf("%s\n\n%s\nto run it again\n     go test -run '%s'   (%s)", f.What, f.Text, child.Pattern(t), again)
 }
 
 // founders returns the members of the test without a cluster.
@@ -233,8 +246,14 @@ func (c *config) faultIn(t testing.TB, sc Scenario, failure *Failure) *solo.Faul
 	if len(blocks) == 0 {
 		return nil
 	}
-	if f := c.tester(t, sc).Find(blocks, soloTime); f != nil || failure == nil || !c.concernsApplication(failure) {
+	x := c.tester(t, sc)
+	if f := x.Find(blocks, soloTime); f != nil || failure == nil || !c.concernsApplication(failure) {
 		return f
+	}
+	if failure.Oracle == "I2" || failure.Oracle == "I9" { // the replicas may have executed in different seconds
+		if f := x.FindLater(blocks)(); f != nil {
+			return f
+		}
 	}
 	return c.faultOfOne(log.operations(), failure, max(sc.Genesis().Level, message.BudgetLevel))
 }

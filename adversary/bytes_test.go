@@ -93,5 +93,6 @@ func TestArbitraryBytes(t *testing.T) {
 func tryAlone(t *testing.T, opts ...Option) *solo.Fault {
 	t.Helper()
 	c := newConfig(opts)
-	return c.tryApplication(c.tester(t, c.soloCluster()), nil, false, child.Here(t))
+	f, _ := c.tryApplication(c.tester(t, c.soloCluster()), nil, false, child.Here(t))
+	return f
 }

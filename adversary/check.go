@@ -90,8 +90,9 @@ func (f *Finding) Shrink() *Finding {
 //     of members, state transfer if the application has snapshots, and postponed operations if it charges a
 //     [pbft.Budget]. It logs what the runs have reached, or saves the scenario of a failure.
 //
-// For a bug in the application, the report lists the steps that reproduce it. For a bug in the protocol, it shows the
-// timeline of the smallest failing scenario found.
+// For a bug in the application, the report lists the steps that reproduce it. It names a condition as the cause only if
+// replays fail with that condition and pass without it. Kills are not replayed, because their moments vary. For a bug in
+// the protocol, the report shows the timeline of the smallest failing scenario found.
 //
 // Unless the test is parallel, step 1 briefly changes the time zone and the locale of the process. For an application
 // on package state, Check also logs the share of refusals, and warns if nothing succeeds or the digest never changes. It
@@ -100,6 +101,7 @@ func (f *Finding) Shrink() *Finding {
 //
 // Step 1 moves one instance's clock from the year 2000 to the real time and to the year 2201, so use certificates that are
 // valid when the test runs. It notices a nondeterministic charge only if that changes which operations are postponed.
+// C code reads the real clock, so after step 3 one instance executes in a later second, for which Check may have to wait.
 //
 // Only step 1 calls Query and reads the events of a [pbft.EventSource]. Events must be equal in equal states, stay
 // unchanged and readable, and have the right Block and at most 64 KiB. Retain few events in the test, so that it covers
@@ -128,9 +130,10 @@ func (c *config) check(t *testing.T) {
 		return
 	}
 	app := c.tryConstructor(t)
+	var later func() *solo.Fault
 	if os.Getenv(seedVariable) == "" {
 		if app != nil {
-			c.checkApplication(t, app, c.answersQueries(t, app), site)
+			later = c.checkApplication(t, app, c.answersQueries(t, app), site)
 		}
 		if storeprobe.Of(app) != nil {
 			warn := c.reportWork(t)
@@ -146,6 +149,11 @@ func (c *config) check(t *testing.T) {
 	var err error
 	OnPass(func(summary string) { clean = append(clean, summary) })(c)
 	c.mustWatch(t, func() { found, err = c.search() })
+	if later != nil { // by now the second has usually passed
+		var f *solo.Fault
+		c.mustWatch(t, func() { f = later() })
+		failOn(t, f)
+	}
 	for _, line := range clean { // logged here and not in search, so that the log names the caller's line
 		t.Log(line)
 	}
@@ -188,6 +196,9 @@ func (c *config) search() (*Finding, error) {
 			tally.Worlds, n, tally.Lying, tally.Decisions, tally.Views, tally.Crashes, tally.Reached())
 		if tally.Marks[markHistory] > 0 {
 			summary += "\n" + undecided(tally.Marks)
+		}
+		for _, name := range c.world.Behaviours {
+			summary += "\n" + activity(name, &tally)
 		}
 		for _, f := range c.onPass {
 			f(summary)

@@ -171,10 +171,11 @@ func Holds(begin func() []Invariant) Option {
 // key "history undecided".
 func Linearizable(m linear.Model) Option { return linearizableWithin(m, linear.StepsMost) }
 
-// Liars sets the behaviours of the Byzantine replicas, in place of those of package liar.
+// Liars sets the behaviours of the Byzantine replicas, in place of those of package liar. [Check] logs in how many runs
+// each has changed, added, delayed or withheld a message. A behaviour that has never done so is logged as not tested.
 func Liars(list ...Behaviour) Option {
 	return func(c *config) {
-		c.own, c.with = true, append(c.with, sim.WithBehaviours(list...))
+		c.own, c.with = true, append(c.with, withObserved(list))
 		for i := range list {
 			c.world.Behaviours = append(c.world.Behaviours, list[i].Name)
 		}

@@ -43,7 +43,7 @@ var input = []Fault{
 				return []byte("ok")
 			}}
 		}},
-	{Name: "returns a library's error text", Miss: "all replicas share one build",
+	{Name: "returns a library's error text", Miss: "all replicas share one process; `encoding/json/v2` varies even within one build",
 		New: func() pbft.Application {
 			t := table{}
 			return &machine{table: t, do: func(op []byte) []byte {

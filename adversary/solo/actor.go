@@ -75,6 +75,7 @@ func (a *actor) skipTo(blocks [][]step) {
 // which ends the run.
 type misuse struct {
 	what, rule string
+	suspect    string    // the likely cause, if what only says how two instances differ
 	values     []value   // that have changed
 	sides      [2]string // their labels, unless they are results
 	methods    []string  // that are implicated; nil means the one that was called

@@ -60,7 +60,7 @@ func (d *difference) wordingOf(cause Cause) (w Wording, adapted bool) {
 			return w, true
 		}
 		ofClock := cause == second || cause.skipsYears()
-		if ofClock || cause == zone || cause == environment { // adapters do not know these causes
+		if ofClock || cause == zone || cause == environment || cause == unknown { // adapters do not know these causes
 			w = wordings[cause]
 			w.Methods = a.Wording(Chance).Methods
 			if ofClock {

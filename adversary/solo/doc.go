@@ -3,8 +3,8 @@
 //
 // Both instances execute the same blocks, under conditions that differ in exactly one respect. For example, one runs a
 // day later, or restarts from a snapshot. A correct application behaves identically in both. If the instances differ,
-// that one condition is the cause. The steps are then reduced to those that the failure needs, and are replayed on new
-// instances before they are reported.
+// the steps are reduced to those that the failure needs. The report names the condition as the cause only if replays on
+// new instances fail with it, and pass without it.
 //
 // A report states only what was observed. Its source lines are the declarations of the methods that the experiment
 // implicates, and the line of a panic. The application's source is not analyzed.

@@ -34,7 +34,7 @@ var duties = [...]Wording{
 	restoresAtomically: {Summary: "Restore does not survive a crash", Methods: []string{"Restore", "Applied"},
 		Advice: "After a crash in Restore, the application must open with its earlier state, with the state of the snapshot, or empty, and Applied must say which. Once Restore has returned, the snapshot must be durable. Restore in one synced transaction, or first store a mark that makes the constructor delete everything, and remove the mark last."},
 	sameInChild: {Summary: "the application behaves differently in another process", Methods: []string{"Execute", "Digest"},
-		Advice: "No process was killed yet. The application may depend on something that differs between processes, such as the time zone and the locale, which the test has changed, or a random seed in a package variable. Otherwise the test does: the child runs it again, and must reach the same call of Check with the same application. Use fixed keys, and give each call of Check its own subtest."},
+		Advice: "This process was not killed. The application may depend on something that differs between processes, such as the time zone and the locale, which the test has changed, a random seed in a package variable, or the text of an error of encoding/json/v2. Otherwise the test does: the child runs it again, and must reach the same call of Check with the same application. Use fixed keys, and give each call of Check its own subtest."},
 	storesEmptyBlocks: {Summary: "Execute does not store a block without operations", Methods: []string{"Execute"},
 		Advice: "Store the number and the bytes of Block.Meta for every block, even if it has no operations. A replica needs all of them to resume."},
 	reportsOnlyDurable: {Summary: "Applied reports a block that is not durable", Methods: []string{"Applied", "Execute"},
@@ -57,7 +57,7 @@ type occasion struct {
 func (o occasion) fail(values []value, format string, args ...any) {
 	w := duties[o.duty]
 	panic(misuse{
-		what: w.Summary + ": " + o.when + ", " + fmt.Sprintf(format, args...),
+		suspect: w.Summary, what: o.when + ", " + fmt.Sprintf(format, args...),
 		rule: w.Advice, methods: w.Methods, values: values, sides: [2]string{"expected", o.side},
 	})
 }

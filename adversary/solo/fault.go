@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twothirds-bft/twothirds/internal/base/describe"
 	"github.com/twothirds-bft/twothirds/internal/server/storeprobe"
 	"github.com/twothirds-bft/twothirds/pbft"
 	"github.com/twothirds-bft/twothirds/pbft/message"
@@ -27,6 +28,7 @@ const (
 	stepsShown  = 12 // the last steps of a script that is too long, or that was not reproduced
 	stepsInFull = 30 // in a script that is shown in full
 	valuesShown = 4
+	labelMax    = 200 // bytes of a step that has its results on the same line
 	indent      = "     "
 )
 
@@ -47,12 +49,18 @@ func newFault(d *difference) *Fault {
 		r.Methods = slices.DeleteFunc(slices.Clone(r.Methods), func(name string) bool { return !storeprobe.Has(d.describer, name) })
 	}
 	switch {
-	case d.what == nothing && d.restarted && d.cause != Killed && d.method != "Restore" && d.method != reopening && d.methods == nil:
+	case d.followsRestart():
 		r.Methods = r.Methods[:1]
 		f.What = r.Summary + ": after a restart, " + d.violation()
 	case d.what == nothing:
 		r.Wording = d.misuseWording()
 		f.Cause, f.What = Misuse, d.violation()
+		if d.cause == unknown {
+			r.Advice = wordings[unknown].Advice
+			f.What = wordings[unknown].Summary + ": " + f.What
+		} else if d.suspect != "" {
+			f.What = d.suspect + ": " + f.What
+		}
 	case d.what == beginning:
 		r.Methods = nil
 		r.Advice = "The constructor and Digest must give the same initial state and digest on every replica."
@@ -63,6 +71,8 @@ func newFault(d *difference) *Fault {
 			r.blameQuery()
 		case d.onlyDigests():
 			r.Methods = []string{"Digest"}
+		case d.what == snapshots && d.trial.goesAhead() && d.trial.cause != Chance:
+			r.Methods = []string{"Execute", "Snapshot"}
 		case d.digestPossible():
 			r.Methods = []string{"Execute", "Digest"}
 		}
@@ -153,7 +163,7 @@ func (d *difference) onlyDigests() bool { return d.inDigest && !d.starts }
 
 // digestPossible reports whether the evidence leaves open whether Execute or Digest is at fault.
 func (d *difference) digestPossible() bool {
-	return d.what == state && (d.cause == Chance || d.cause == Time) && len(d.values) == 0 && !d.starts
+	return d.what == state && (d.cause == Chance || d.cause == Time || d.cause == second) && len(d.values) == 0 && !d.starts
 }
 
 // symptom says what differs, and at which operation.
@@ -265,10 +275,10 @@ func (r *report) writeValues() {
 			list[0].path = "digest"
 		}
 	}
-	if r.opaque && r.functions == nil && len(r.values) == 0 && r.what != snapshots && !r.onlyDigests() {
-		note = "The contents of a database and the variables of a closure cannot be shown. Implement pbft.StateDescriber to see them here."
+	if r.hidesData() {
+		note += " The contents of a database and the variables of a closure cannot be shown. Implement pbft.StateDescriber to see them here."
 	}
-	if len(list) == 0 && (note == "" || r.cause != Restored) {
+	if len(list) == 0 && note == "" {
 		return
 	}
 	r.section(title)
@@ -283,6 +293,14 @@ func (r *report) writeValues() {
 		fmt.Fprintf(r, "%sand %d more\n", indent, more)
 	}
 	r.wrap(note)
+}
+
+// hidesData reports whether the failure may lie in a part of the state that cannot be shown. A field that merely differs
+// does not rule that out, because it may be a counter or a cache.
+func (r *report) hidesData() bool {
+	explained := r.kept != "" || r.onlyDigests() || r.inSnapshot || r.restored != nil && len(r.restored.causes) > 0
+	described := len(r.values) > 0 && is[pbft.StateDescriber](r.describer)
+	return r.opaque && r.functions == nil && !explained && !described
 }
 
 // contrast writes a label and the values of the two replicas, one below the other.
@@ -304,7 +322,7 @@ func named(a pbft.Application, op []byte) string {
 
 // describeOp returns an operation as it appears on a line of its own.
 func describeOp(a pbft.Application, op *Op) string {
-	switch s := pbft.DescribeOp(a, op.Data); {
+	switch s := describe.Step(a, op.Data); {
 	case op.empty:
 		return "(a block without operations)"
 	case s == `""`:
@@ -322,9 +340,9 @@ func (d *difference) op(i int) string {
 	case op.empty:
 		return s
 	case op.alone && d.cause == Queried && d.what != nothing:
-		s = "query on one replica: " + pbft.DescribeOp(nil, op.Data)
+		s = "query on one replica: " + describe.Step(nil, op.Data)
 	case op.Query:
-		s = "query: " + pbft.DescribeOp(nil, op.Data)
+		s = "query: " + describe.Step(nil, op.Data)
 	}
 	switch {
 	case op.fromMember():
@@ -404,8 +422,13 @@ func (r *report) writeStory() {
 func (r *report) writeStep(i int, label string) {
 	op := r.script[i].op
 	result := func(side int) string { return pbft.DescribeResult(r.describer, op.Data, r.results[side][i]) }
+	bare := op.empty || i >= len(r.results[0]) || i >= len(r.results[1])
+	if !bare && len(label) > labelMax {
+		r.WriteString(label + "\n")
+		label = indent
+	}
 	switch {
-	case op.empty || i >= len(r.results[0]) || i >= len(r.results[1]):
+	case bare:
 		r.WriteString(strings.TrimRight(label, " ") + "\n")
 	case op.Query:
 		r.writeAnswers(label, r.results[0][i], r.results[1][i])

@@ -94,8 +94,9 @@ func (p *play) thaw() {
 	case !bytes.Equal(f.want, f.out.taken):
 		a, b := excerpts(f.want, f.out.taken)
 		panic(misuse{
-			what: "Freeze does not capture the state at the time of the call: its writer writes another snapshot than Snapshot did then",
-			rule: frozenRule, values: []value{{"snapshot", [2]string{a, b}}}, sides: [2]string{"Snapshot", "Freeze"},
+			suspect: "Freeze does not capture the state at the time of the call",
+			what:    "the writer of Freeze writes another snapshot than Snapshot did at that call",
+			rule:    frozenRule, values: []value{{"snapshot", [2]string{a, b}}}, sides: [2]string{"Snapshot", "Freeze"},
 		})
 	}
 }

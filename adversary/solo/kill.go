@@ -78,6 +78,7 @@ func (x *Tester) Kill(draw func(round uint64) [][]Op, run func(dir string) ([]by
 		if d := s.withoutKill(script[:len(slices.Concat(k.history[:max(k.last, k.one.reached())]...))]); d != nil {
 			return s.report(s.diagnose(d))
 		}
+		k = cmp.Or(k.spared(), k)
 		k.found.trial, k.found.story = k.trial, k.story
 		return s.report(k.found)
 	}
@@ -96,6 +97,27 @@ func (s *search) withoutKill(script []step) *difference {
 		}
 	}
 	return s.bySecond(script)
+}
+
+// The control of a kill. Only one process in eight words the errors of encoding/json/v2 in the rarer way.
+const (
+	sparedChildren = 24
+	sparedTime     = 2 * time.Second
+)
+
+// spared has children that are not killed execute the first blocks of a round in which the states have differed. It
+// returns the first run that fails, or nil.
+func (k *killer) spared() *killer {
+	until := time.Now().Add(sparedTime)
+	for i := 0; i < sparedChildren && len(k.found.values) > 0 && time.Now().Before(until); i++ {
+		control := &killer{run: k.run, rand: k.rand, queries: k.queries}
+		control.play = &play{Tester: k.Tester, trial: k.trial, history: k.history}
+		control.conduct(func() { control.interruptExecute(job{Safe: int(k.last), Spared: true}) }, 0)
+		if control.found != nil {
+			return control
+		}
+	}
+	return nil
 }
 
 // reached returns the last block of a replica, which may not exist.

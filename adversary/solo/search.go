@@ -35,11 +35,20 @@ func (x *Tester) newSearch(limit time.Duration) *search {
 	return s
 }
 
+// prepare returns a search that runs on a simulated clock, if the application can execute the blocks there.
+func (x *Tester) prepare(blocks [][]Op, limit time.Duration) *search {
+	s := x.newSearch(limit)
+	scripted := has[storeprobe.Scripted](s) // a probe would hide what its first run leaves in package variables
+	s.background = !scripted && x.lasting(blocks[:min(len(blocks), 4)])
+	if t, ok := x.Test.(*testing.T); ok && !s.background && (scripted || !x.waits(blocks)) {
+		s.t = t
+		s.onSimulatedClock(func(bubble *testing.T) { s.alone = bubble != nil && runsAlone(bubble) })
+	}
+	return s
+}
+
 // confirming limits the time for each experiment that determines the cause of a failure.
 const confirming = 4 * time.Second
-
-// controls is how often a failing script is run under equal conditions, to rule out plain nondeterminism.
-const controls = 50
 
 // Find is [Tester.Find] for an application that begin creates in memory. It reduces a fault for at most 4 seconds.
 func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit time.Duration) *Fault {
@@ -53,16 +62,10 @@ func Find(test testing.TB, begin func() pbft.Application, blocks [][]Op, limit t
 // Each condition is tried at least once, however slow the machine is. Those that depend on chance are repeated until
 // limit has passed.
 func (x *Tester) Find(blocks [][]Op, limit time.Duration) *Fault {
-	s := x.newSearch(limit)
+	s := x.prepare(blocks, limit)
 	x.searches++
-	scripted := has[storeprobe.Scripted](s) // a probe would hide what its first run leaves in package variables
-	s.background = !scripted && x.lasting(blocks[:min(len(blocks), 4)])
-	if t, ok := x.Test.(*testing.T); ok && !s.background && (scripted || !x.waits(blocks)) {
-		s.t = t
-		s.onSimulatedClock(func(bubble *testing.T) { s.alone = bubble != nil && runsAlone(bubble) })
-	}
 	x.realTime = time.Now().Round(0) // a simulated clock cannot be compared with a monotonic reading
-	if scripted {
+	if has[storeprobe.Scripted](s) {
 		return s.screen(blocks)
 	}
 	blocks = s.withReadings(blocks)
@@ -116,6 +119,9 @@ func (s *search) diagnose(d *difference) *difference {
 	s.diagnosing = true
 	if s.failed() {
 		d.replay = notReplayed // the application makes assertions, and each replay would log them
+		if d.needsReplays() {
+			d.cause = unknown
+		}
 		return d
 	}
 	if d.what == answer && d.restarted { // a restart also clears what earlier queries have left behind
@@ -123,47 +129,40 @@ func (s *search) diagnose(d *difference) *difference {
 			d = control
 		}
 	}
-	if s.t == nil && d.cause != second && (d.what != nothing || d.methods != nil) && s.play(&trials[0], d.script) == nil {
+	if d.spansSeconds && d.cause != second && d.compares() && s.play(&trials[0], d.script) == nil {
 		d = cmp.Or(s.bySecond(d.script), d)
 	}
 	s.until = time.Now().Add(s.ShrinkFor)
 	d, times := s.reduce(d)
 	unfinished, left := s.late(), time.Until(s.until)
 	s.until = time.Now().Add(confirming)
-	if d.cause != Chance && d.what != snapshots {
-		script := d.script
-		if d.cause == Queried && d.what != answer { // a Query that changes the state may do so at random
-			script = slices.DeleteFunc(slices.Clone(script), func(s step) bool { return s.op.Query })
-		}
-		if control := s.control(d, script); control != nil && (d.what != nothing || d.sameKind(control)) {
+	shown := true
+	if d.cause != Chance && d.cause != Written {
+		var control *difference
+		control, shown = s.weigh(d)
+		if control != nil && (d.compares() || d.sameKind(control)) {
 			// The replicas also differ under equal conditions, so single runs may have kept steps that are not needed.
 			s.until = time.Now().Add(left)
 			d, _ = s.reduce(control)
-			times, unfinished = max(times, 10*controls), s.late()
+			times = max(times, 10*controls)
+			unfinished = s.late()
+			shown = true
 		}
 	}
 	s.until = time.Now().Add(confirming)
-	d = s.confirm(d, times)
+	d = s.confirm(d, max(times, controls))
+	switch {
+	case !shown || d.cause == Written && d.replay != reproduced:
+		d.cause = unknown
+	case d.cause == Written && !d.inSnapshot && !has[Adapter](s): // an adapter's program makes each snapshot only once
+		d.cause = hidden
+	}
 	d.unfinished = unfinished
-	d.starts = d.cause == Chance && d.what != nothing && d.what != answer && !s.failed() && s.startsGoroutines(d.script)
+	d.starts = (d.cause == Chance || d.cause == unknown) && d.what != nothing && d.what != answer && !s.failed() && s.startsGoroutines(d.script)
 	if d.restored != nil && !s.background && !s.InDir { // otherwise goroutines or files may depend on the fields
 		d.restored.causes = s.findCauses(d)
 	}
 	return d
-}
-
-// control runs a script under equal conditions, and returns the first difference.
-func (s *search) control(d *difference, script []step) *difference {
-	if d.cause != second {
-		return s.try(&trials[0], script, controls)
-	}
-	for i := 0; i < 3 && !s.late(); i++ {
-		began := time.Now().Unix()
-		if control := s.try(&trials[0], script, 1); control != nil && time.Now().Unix() == began {
-			return control
-		}
-	}
-	return nil
 }
 
 // reduce returns the same kind of difference with as few steps as possible, and how many runs it takes to be reasonably
@@ -252,8 +251,9 @@ func (s *search) try(x *trial, script []step, times int) *difference {
 
 func (s *search) late() bool { return time.Now().After(s.until) }
 
-// play runs a script once.
-func (s *search) play(x *trial, script []step) *difference {
+// playNow runs a script once, without waiting for the real clock.
+func (s *search) playNow(x *trial, script []step) *difference {
+	began := realNow().Add(-coarseLag)
 	p, ended := &play{Tester: s.Tester, trial: x, failing: s.diagnosing || s.failed()}, false
 	run := func() { p.conduct(func() { p.run(script) }, len(script)); ended = true }
 	if x.cause == Frozen || x.cause == Abandoned || x.cause == viewed { // these need a timer that fires while Execute waits for a lock
@@ -266,11 +266,15 @@ func (s *search) play(x *trial, script []step) *difference {
 	}
 	if d := p.found; d != nil {
 		d.trial, d.script, d.stoppedShort = x, p.executed(script), p.stoppedShort
+		d.spansSeconds = realNow().Unix() != began.Unix()
 		if d.method != "Restore" {
 			d.restored = p.restored
 		}
-		if (d.cause == Written || d.cause == Damaged) && d.what != snapshots {
-			d.cause = Chance // these trials treat both replicas alike
+		if d.cause == Chance || d.cause == Written || d.cause == Damaged { // these trials treat both replicas alike
+			d.cause = Chance
+			if d.what == snapshots {
+				d.cause = Written
+			}
 		}
 		if p.two != nil {
 			d.apps = [2]pbft.Application{p.one.app, p.two.app}
@@ -352,6 +356,9 @@ func (p *play) explain(steps int) {
 	if d.what == nothing {
 		return
 	}
+	if d.what == snapshots && p.inspect && (p.cause == Written || p.cause == Chance) {
+		defer func() { d.inSnapshot = p.snapshotVaries() }() // the states must be read before further calls
+	}
 	one := p.view
 	if p.early == nil {
 		one = viewOf(p.one.app)
@@ -396,6 +403,7 @@ func (p *play) broke(why any) {
 		d.misuse = d.method + " calls runtime.Goexit" + when + ", as a failed test assertion does"
 	case misuse:
 		d.misuse, d.rule, d.values, d.methods, d.sides = why.what, why.rule, why.values, why.methods, why.sides
+		d.suspect = why.suspect
 	case openError:
 		d.misuse, d.rule = fmt.Sprintf("%s fails: %v", d.method, why.error), panicAdvice[d.method]
 	case *ProgramError:

@@ -131,7 +131,7 @@ func TestViewFaultsAreNamed(t *testing.T) {
 		},
 		"other answer": {
 			func(*gallery) seatView { return seatView{seats: func() map[string]string { return nil }} },
-			`^View returns a view that answers the query "1" differently than Query`, `answer Query: "ann" view: ""`,
+			`^View returns a wrong view: a new view answers the query "1" differently than Query`, `answer Query: "ann" view: ""`,
 		},
 		"changes the state": {
 			func(h *gallery) seatView { h.Sales++; return copied(h) },
