@@ -43,6 +43,7 @@ func (a *sum) Digest() pbft.Digest {
 func add(src adversary.Source) []byte { return []byte{byte(src.Draw("amount", 256))} }
 
 func TestCorrectApplication(t *testing.T) {
+	longtest.Slow(t)
 	adversary.Check(t, adversary.ForApp(func() *sum { return &sum{} }), adversary.Workload(add), adversary.Worlds(longtest.Pick(5, 60)))
 }
 

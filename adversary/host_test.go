@@ -4,6 +4,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -39,6 +40,37 @@ func TestClockOfCIsFound(t *testing.T) {
 
 	require.Contains(t, out, "Execute depends on the clock: ")
 	require.Contains(t, out, "a second later")
+}
+
+// slowHost lets a real second pass after the first replica has executed an operation.
+type slowHost struct{ paused bool }
+
+func (*slowHost) Name() string                 { return "slow host" }
+func (*slowHost) AtEnd(*adversary.World) error { return nil }
+
+func (h *slowHost) OnEvent(w *adversary.World, e adversary.Event) error {
+	if e.Kind != adversary.Executed || h.paused {
+		return nil
+	}
+	if ops, _ := w.Executed(e.Replica); len(ops) > 0 {
+		h.paused = true
+		<-time.After(time.Second)
+	}
+	return nil
+}
+
+func TestClockOfCIsNamedAfterAClusterHasFailed(t *testing.T) {
+	if os.Getenv("TWOTHIRDS_INNER") != "" {
+		slow := adversary.Holds(func() []adversary.Invariant { return []adversary.Invariant{&slowHost{}} })
+		adversary.Run(t, adversary.Scenario{}, adversary.ForApp(func() *stamping { return &stamping{} }), slow, adversary.ShrinkFor(0))
+		return
+	}
+	longtest.Slow(t)
+	t.Parallel()
+
+	out := runInner(t, t.TempDir(), t.Name())
+
+	require.Regexp(t, "(?s)Execute depends on the clock: .*I2", out)
 }
 
 func TestSummaryAdmitsWhatOneHostCannotShow(t *testing.T) {
