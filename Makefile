@@ -188,7 +188,7 @@ seeded-tests:
 seeded: SEED = 1
 seeded: seeded-tests ## to test the tests: they must find the easy seeded bugs from any SEED (1), and raise no false alarm
 	$(SCORE) --quick --class E
-	$(SCORE) --quick --bugs none --strategies swarm,logs,attacks
+	$(SCORE) --quick --bugs none --strategies swarm,attacks
 
 .PHONY: vet-seeded
 vet-seeded:
@@ -249,7 +249,7 @@ score: ## for the simulator: search for the easy seeded bugs and a sample of the
 .PHONY: score-full
 score-full: ## for the published score: search for every seeded bug from SEED (random), and rewrite the results in docs
 	rm -f docs/score.json
-	$(SCORE) --cpu 30s --first-kill --strategies swarm,logs,attacks --add docs/score.json --doc docs/internals/score.md $(ARGS) >/dev/null
+	$(SCORE) --cpu 30s --first-kill --strategies swarm,attacks --add docs/score.json --doc docs/internals/score.md $(ARGS) >/dev/null
 
 .PHONY: figures
 figures: ## after a change of the simulator: print the speed of the simulator and the figures of docs/score.json

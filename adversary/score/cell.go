@@ -76,12 +76,6 @@ func (c *Cell) shrink(s Strategy, r *sim.Result, limit time.Duration) {
 	if limit == 0 {
 		return
 	}
-	if s.Small != nil {
-		start := cpuTime()
-		steps := s.Small(c.Worlds - 1)
-		c.Events, c.Shrink, c.Scenario = len(steps), cpuTime()-start, strings.Join(steps, "\n")
-		return
-	}
 	o := shrink.Options{Time: limit, Clock: cpuTime}
 	small := shrink.Run(r.Scenario, o)
 	if small.Failure == nil || small.Failure.Oracle != c.Oracle {

@@ -29,25 +29,17 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// The histories of the real log find its bugs.
-func TestKillOf(t *testing.T) {
-	for _, x := range []struct{ bug, strategy, oracle string }{
-		{"M33", "logs", "R1"}, {"M34", "logs", "R1"}, {"M35", "logs", "R2"}, {"M39", "logs", "R1"},
-	} {
-		require.Equal(t, x.oracle, play(t, x.bug, x.strategy, score.Budget{Worlds: 2000}).Oracle, "%s by %s", x.bug, x.strategy)
+// The default search runs the real log.
+func TestKillBugsOfTheLog(t *testing.T) {
+	for _, name := range []string{"M33", "M34", "M35", "M39"} {
+		require.Equal(t, "R1", play(t, name, "logs", score.Budget{Worlds: 300}).Oracle, name)
 	}
 }
 
-// Shrinking preserves a strategy's extra checks, such as that an attack costs no view. A failing history of the log
-// shrinks to a few steps.
+// Shrinking preserves a strategy's extra checks, such as that an attack costs no view.
 func TestSmallCases(t *testing.T) {
-	for _, x := range []struct {
-		bug, strategy, oracle string
-		most                  int
-	}{{"M111", "attacks", "I13", 5}, {"M33", "logs", "R1", 10}, {"M39", "logs", "R1", 10}} {
-		c := play(t, x.bug, x.strategy, score.Budget{Worlds: 100, Shrink: 300 * time.Millisecond})
-		require.Equal(t, x.oracle, c.Oracle)
-		require.Positive(t, c.Shrink, x.bug)
-		require.LessOrEqual(t, c.Events, x.most, x.bug)
-	}
+	c := play(t, "M111", "attacks", score.Budget{Worlds: 100, Shrink: 300 * time.Millisecond})
+	require.Equal(t, "I13", c.Oracle)
+	require.Positive(t, c.Shrink)
+	require.LessOrEqual(t, c.Events, 5)
 }

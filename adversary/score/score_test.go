@@ -42,7 +42,7 @@ func TestStrategies(t *testing.T) {
 			if s.Name == "exhaustive" {
 				t.Skip("adversary/explore tests these models itself")
 			}
-			if !slices.Contains([]string{"swarm", "logs", "attacks", "twins"}, s.Name) {
+			if !slices.Contains([]string{"swarm", "attacks", "twins"}, s.Name) {
 				longtest.Only(t)
 			}
 			one, two := s.Start(), s.Start()

@@ -15,8 +15,6 @@ type Strategy struct {
 	Start func() Search
 	// Player, if not nil, returns a function that reruns a failing scenario with the strategy's additional checks.
 	Player func(*sim.Result) Player
-	// Small, if not nil, shrinks run i and returns its steps. It is for strategies whose runs are not scenarios.
-	Small func(i uint64) (steps []string)
 	// Seeded means that run i depends only on the seed i+1, so that a search may begin at any seed.
 	Seeded bool
 }
@@ -28,14 +26,14 @@ type Player func(sim.Scenario, ...sim.Option) *sim.Result
 // It returns nil when there are no more runs.
 type Search func(i uint64) *sim.Result
 
-// Strategies returns all strategies. The first is the default search, and the next two are regression tests. The others
+// Strategies returns all strategies. The first is the default search, and the second has the regression tests. The others
 // are not part of the published score.
 func Strategies() []Strategy {
 	return []Strategy{
 		generated("swarm", "the default search: the scenarios of 'twothirds simulate'", sim.Options{}),
-		{Name: "logs", About: "regression tests: the real log on a disk that loses unsynced data, fails syncs and corrupts records", Seeded: true, Start: logs, Small: smallLog},
 		{Name: "attacks", About: "regression tests: the catalogue of known attacks", Start: attacks, Player: withWant},
 		with("random", "links", "processes", "clocks"),
+		with("logs", "real-log"),
 		with("medley", "liar"),
 		generated("mutate", "swarm, with Byzantine replicas that mutate and re-sign their messages", sim.Options{Behaviours: []string{"mutate", "mutate-deep"}}),
 		generated("floods", "swarm, with Byzantine replicas that flood the others", sim.Options{Behaviours: []string{"bad-signatures", "future", "amplify", "overflow", "unasked", "storm"}}),

@@ -28,10 +28,16 @@ func forgetful() sim.Scenario {
 
 // A client learns which operations were postponed even if the results of the others are forgotten (spec X15).
 func TestPostponementOutlastsResults(t *testing.T) {
-	r := sim.Play(forgetful())
-	require.Nil(t, r.Failure)
-	require.Positive(t, r.Marks["bundle executed in part, and its results forgotten"])
-	require.Positive(t, r.Marks["result forgotten"])
+	var inPart uint64
+	for seed := range uint64(4) {
+		sc := forgetful()
+		sc.Seed = seed
+		r := sim.Play(sc)
+		require.Nil(t, r.Failure)
+		require.Positive(t, r.Marks["result forgotten"])
+		inPart += r.Marks["bundle executed in part, and its results forgotten"]
+	}
+	require.Positive(t, inPart)
 }
 
 // restarting has two power failures between checkpoints, so that durable applications resume from their metas.

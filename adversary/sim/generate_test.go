@@ -80,7 +80,8 @@ func present(sc *sim.Scenario) (out []string) {
 		has("session-flood", f.Kind == "")
 		greedy := f.Kind == sim.FloodBundles || f.Kind == sim.FloodQueries || f.Kind == sim.FloodReads
 		has("greed", greedy && sc.QueryViews == 0) // views bring floods of their own
-		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly && !greedy)
+		has("request-flood", f.Kind != "" && f.Kind != sim.FloodCostly && f.Kind != sim.FloodNumbers && !greedy)
+		has("wrap", f.Kind == sim.FloodNumbers)
 	}
 	has("small-pool", sc.Pool > 0)
 	has("proofs", sc.Proofs)
@@ -135,6 +136,10 @@ func present(sc *sim.Scenario) (out []string) {
 		has("late", c.Late != 0)
 		has("wall", len(c.Wall) > 0)
 	}
+	has("calls", sc.Calls > 0)
+	has("quiet", sc.Quiet > 0)
+	has("wrap", sc.SessionWindow > 0)
+	has("real-log", sc.RealLog)
 	has("avoid", len(sc.Avoid) > 0)
 	has("defer-writes", sc.DeferWrites)
 	slices.Sort(out)
@@ -153,7 +158,8 @@ func TestOnlyAndWithout(t *testing.T) {
 		"false-complaints": {"liar", "request-flood"}, "member-complaints": {"liar"}, "flood-bytes": {"liar", "request-flood"},
 		"waste-work": {"liar"}, "pause-others": {"liar", "request-flood"},
 		"mislead-voter": {"misled", "members", "reads"}, "leak-plan": {"liar", "members"}, "spend-budget": {"liar", "budget"}, "lost-replies": {"drop"},
-		"swap": {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
+		"accomplice": {"liar"},
+		"swap":       {"crash", "effect", "power", "step", "stop"}, "mend": {"mistake", "crash", "effect", "power", "step", "stop"},
 	}
 	for _, cut := range []string{"partition", "one-way", "bridge", "star", "flap", "clog", "swizzle", "leader"} {
 		shows[cut] = []string{"cuts"}

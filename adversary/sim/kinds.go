@@ -169,7 +169,7 @@ var toleratedFaults = []struct {
 	{Fault{"member-reads", "member-reads", "replicas read for themselves too, and Byzantine ones lie about read points"}, 60, (*gen).withMemberReads},
 	{Fault{"query-views", "query-views", "replicas answer reads from views of the state, which a faulty client tries to hold"}, 40, (*gen).withViews},
 	{Fault{"calls", "calls", "users cancel and resolve operations and close their clients, whose links and signers fail"}, 25, func(g *gen) { g.s.Calls = 5 << g.draw("calls", 4) }},
-	{Fault{"quiet", "calls", "the clients submit nothing for so long that their sessions and the timeouts age"}, 3, (*gen).withQuiet},
+	{Fault{"quiet", "quiet", "the clients submit nothing for so long that their sessions and the timeouts age"}, 3, (*gen).withQuiet},
 	{Fault{"wrap", "wrap", "windows and the reply cache are small, and a client skips request numbers"}, 25, (*gen).withWrapping},
 	{Fault{"real-log", "real-log", "replicas also write the real log, on a disk that fails in the middle of its work"}, 12, (*gen).withRealLog},
 	{Fault{"accomplice", "accomplice", "two Byzantine replicas attack the same mechanism in different roles"}, 7, func(*gen) {}}, // see planAccomplice

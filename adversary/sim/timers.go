@@ -137,7 +137,8 @@ const (
 func (o *oracle) checkTransferTimers(h *host, out *transfer.Output) {
 	d, now := &h.states.download, h.now()
 	for _, m := range out.Send {
-		switch t := &d.sources[m.To].timers; m.Msg.Kind() {
+		t := &d.sources[m.To].timers
+		switch m.Msg.Kind() {
 		case message.KindHolds:
 			t.holds = wait{}
 		case message.KindSnapshot:

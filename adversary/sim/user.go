@@ -216,11 +216,15 @@ func (c *simClient) disconnect() {
 
 // checkStatus compares the client's counters with the operations that have no outcome.
 func (c *simClient) checkStatus() {
-	s, open := c.caller.Status(), 0
+	if c.w.sc.Reads || slices.ContainsFunc(c.open, func(x *call) bool { return x.postponed }) {
+		return // the counters include queries, and leave out the executed part of a bundle
+	}
+	open := 0
 	for _, x := range c.open {
 		open += len(x.operations)
 	}
-	if counted := s.Queued + s.Outstanding; !c.w.sc.Reads && !c.w.sc.Costly && counted != open {
+	s := c.caller.Status()
+	if counted := s.Queued + s.Outstanding; counted != open {
 		c.w.fail("I10", fmt.Sprintf("client %d counts %d waiting operations, but has %d", c.id, counted, open))
 	}
 }

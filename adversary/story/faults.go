@@ -246,6 +246,7 @@ var floodKinds = map[sim.FloodKind]string{
 	sim.FloodQueries:    "bundles of ordered queries",
 	sim.FloodReads:      "reads with many queries",
 	sim.FloodComplaints: "false complaints about the primary",
+	sim.FloodNumbers:    "operations whose numbers skip through the window of their session",
 }
 
 func (s *Story) flood(f sim.Flood) fault {
@@ -279,6 +280,8 @@ func (s *Story) features() []fault {
 		{sc.Proofs, "clients also try to get false proofs of results"},
 		{sc.Reopen > 0, fmt.Sprintf("clients open a new session after %d requests, and send old requests again", sc.Reopen)},
 		{sc.Costly, "clients and members submit operations that use up the budgets of blocks"},
+		{sc.Calls > 0, "users cancel operations and close their clients, whose signers and links also fail"},
+		{sc.RealLog, "the correct replicas use the real log, on disks whose syncs fail and whose unsynced writes are lost"},
 	})
 	for _, a := range sc.Avoid {
 		texts = append(texts, fmt.Sprintf("%s is listed by %s as a member that should not lead", s.label(a.Replica), s.list(a.By)))

@@ -21,7 +21,7 @@ var notFaults = strings.Fields(`
 	Name About Test Seed Replicas Decisions Until Interval Window Clients Burst Wide Prefer Home Ahead OpsBlock Sessions
 	Bundle OpBytes OpSize Answer Encode Keep Padding Trickle Watch Reads Pages MemberReads QueryViews Dispersal ChargeFactor ReplyBytes
 	DeferWrites Rations Views Pool Beyond Heavy Joiners Unsigned Heal TurnMax Beat SyncMax ExecMax Load Limit Cap Term
-	Links.DelayMin Links.DelayMax Links.InOrder Levels.Period Levels.First
+	SessionWindow ClientWindow Quiet Links.DelayMin Links.DelayMax Links.InOrder Levels.Period Levels.First
 	Changes.Voters Changes.Observers Changes.At Changes.Plain`)
 
 // leaves returns the paths of all fields of a type that are neither structs nor lists of structs.

@@ -17,7 +17,8 @@ import (
 // the states.
 func (l *Log) prefix(least int, entries bool) (int, error) {
 	var found []storage.Record
-	if first := max(l.First(), l.removed, 1); entries {
+	first := max(l.First(), l.removed, 1)
+	if entries {
 		var err error
 		if found, err = l.Heads(first, max(l.Last(), first), storage.EntryBytesMax); err != nil {
 			return 0, fmt.Errorf("its entries cannot be read: %w", err)

@@ -26,7 +26,7 @@ func TestGroupsAgreeWithSeparateSearches(t *testing.T) {
 		return perform(r, logs, logs.Start()), nil
 	}
 	var jobs []score.Job
-	for _, id := range []string{"M01", "M33", "M34", "M35", "M39"} {
+	for _, id := range []string{"M122", "M33", "M34", "M35", "M39"} {
 		jobs = append(jobs, score.Job{Bug: id, Budget: score.Budget{Worlds: 30}})
 	}
 
