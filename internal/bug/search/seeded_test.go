@@ -38,5 +38,5 @@ func TestGroupsAgreeWithSeparateSearches(t *testing.T) {
 		require.Equal(t, alone.What, table.Get(j.Bug, "logs").What, j.Bug)
 	}
 	require.True(t, table.Get("M33", "logs").Killed)
-	require.Zero(t, table.Get("M01", "logs").Reached, "the log checks no certificates")
+	require.Zero(t, table.Get("M122", "logs").Reached, "the simulator does not run that code")
 }

@@ -47,9 +47,6 @@ func perform(r Request, s score.Strategy, search score.Search) (out Outcome) {
 		return result
 	}
 	s.Start = func() score.Search { return only }
-	if small := s.Small; small != nil {
-		s.Small = func(uint64) []string { return small(r.Index) }
-	}
 	name := score.Clean
 	if len(r.Bugs) == 1 {
 		name = r.Bugs[0]
