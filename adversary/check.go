@@ -300,7 +300,7 @@ func (c *config) generate(src Source) Scenario {
 // example, the simulator makes up the events that its clients watch.
 var engineOnly = []string{
 	"mend", "goals", "slow-primary", "watch", "dispersal", "proofs", "pools", "session-flood", "lag", "forger", "member-reads", "query-views",
-	"calls", "wrap", "real-log", "accomplice",
+	"calls", "quiet", "wrap", "real-log", "accomplice",
 }
 
 // options returns the generator's options for one cluster size, without the faults that cannot test the application.

@@ -9,7 +9,7 @@ import (
 )
 
 // notSimulated is what no campaign checks, whatever its flags.
-const notSimulated = "your application, goroutines, the log's files, TCP and TLS, Ed25519 and the gateways; see 'twothirds chaos --help'"
+const notSimulated = "your application, goroutines, real files, TCP and TLS, Ed25519 and the gateways; see 'twothirds chaos --help'"
 
 // enoughRuns is the size of a campaign that must reach all rare states, unless its flags exclude some (sim.Expected).
 const enoughRuns = 1000
