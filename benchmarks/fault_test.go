@@ -262,8 +262,9 @@ func TestFaultThatDidNotHappenGivesNoResult(t *testing.T) {
 	refusal := errors.New("no such process")
 	for _, fault := range benchmarks.FaultNames() {
 		r, err := (&unreliable{effective: true}).run(t, fault, time.Second/2)
-		require.ErrorContains(t, err, "was not injected", fault)
-		require.Nil(t, r, fault)
+		require.NoError(t, err, "an interrupted run gives a partial result")
+		require.Empty(t, r.Load.Fault, fault)
+		require.Nil(t, r.Fault, fault)
 
 		if fault != "burst" { // it needs nothing of the system
 			r, err = (&unreliable{refusal: refusal, effective: true}).run(t, fault, time.Hour)

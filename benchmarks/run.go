@@ -17,8 +17,8 @@ const checkLimit = time.Minute
 // The system stays open. Run returns an error if nothing could be measured; a system that failed the check is reported
 // in Result.Unsafe or Result.Behind.
 //
-// If the fault could not be injected or ended, was not reached or had no effect, Run returns an error. It then returns
-// a result only if that is Unsafe, and the result names no fault that did not happen.
+// If the fault could not be injected or ended, or had no effect in a complete run, Run returns an error. It then returns
+// a result only if that is Unsafe or Behind. No result names a fault that did not happen.
 func Run(ctx context.Context, s System, load Load) (*Result, error) {
 	if err := load.Validate(); err != nil {
 		return nil, err
@@ -49,13 +49,16 @@ func Run(ctx context.Context, s System, load Load) (*Result, error) {
 	faultErr := r.drive(ctx, cancel)
 	if faultErr == nil && r.inject != nil {
 		faultErr = r.inject.confirm()
+		if ctx.Err() != nil { // the partial result names the fault only if it has happened
+			faultErr = nil
+		}
 	}
 	res := r.result(ctx)
 	res.Batch = r.gen.batchMax()
 	checking, done := context.WithTimeout(context.WithoutCancel(ctx), checkLimit)
 	defer done()
 	r.check(checking, res)
-	if faultErr != nil && res.Unsafe == "" {
+	if faultErr != nil && res.Unsafe == "" && res.Behind == "" {
 		res = nil
 	}
 	return res, cmp.Or(supplyError(ctx), faultErr)

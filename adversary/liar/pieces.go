@@ -78,7 +78,9 @@ func withAllPieces(e *Env, f func(receivers []message.ReplicaID, list []*message
 			}
 			list, receivers = nil, nil
 		}
-		if list, receivers = append(list, p), append(receivers, to); len(list) == e.Members().Len()-1 {
+		list = append(list, p)
+		receivers = append(receivers, to)
+		if len(list) == e.Members().Len()-1 {
 			f(receivers, list)
 			list, receivers = nil, nil
 		}

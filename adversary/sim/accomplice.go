@@ -10,20 +10,23 @@ import (
 // This file draws two Byzantine replicas that pursue one goal. Some rules hold against each of them alone, because its
 // successor as the primary, or the next source or relay, is correct.
 
-// drawSizeForTwo draws the size of a cluster that tolerates two faulty replicas. Five are enough if the correct ones have more
-// voting power, and cost half as much as seven. The tasks of goals assume equal powers.
+// replicasForTwo is the smallest cluster that tolerates two faulty replicas. The correct ones must have more voting power.
+const replicasForTwo = 5
+
+// drawSizeForTwo draws the size of a cluster that tolerates two faulty replicas. Five cost half as much as seven, but the tasks of
+// goals assume equal powers.
 func (g *gen) drawSizeForTwo(src Source) int {
 	if g.goal != nil || g.has["members"] || chance(src, "seven", 15) {
 		return 7
 	}
-	return 5
+	return replicasForTwo
 }
 
 // planAccomplice chooses the two replicas. Mostly the second leads right after the first.
 func (g *gen) planAccomplice(src Source) {
 	second := oneOf(src, "accomplice", 1, 1, 2)
 	correct := slices.DeleteFunc(permutation(src, g.s.Replicas), func(r int) bool { return r == 0 || r == second })
-	if g.s.Replicas == 5 && len(g.s.Changes) == 0 {
+	if g.s.Replicas < 7 && len(g.s.Changes) == 0 {
 		g.s.Heavy = slices.Sorted(slices.Values(correct[:2+src.Draw("heavy", 2)]))
 	}
 	g.mayFail = append([]int{0, second}, correct...)

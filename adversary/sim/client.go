@@ -170,7 +170,7 @@ func (c *simClient) Sign(x *caller.Call) (message.Digest, error) {
 	if o := c.callOf(x); o != nil {
 		o.signed = append(o.signed, *r)
 	}
-	if o := c.callOf(x); o != nil && c.w.evicts() {
+	if o := c.callOf(x); o != nil && c.mayLoseSession() {
 		o.at = c.w.elapsed() // the time before was the client's own backoff after losing its session, not a delay of the cluster
 	}
 	digest := r.Digest(c.w.validator.Cluster())

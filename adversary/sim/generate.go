@@ -39,6 +39,9 @@ func (o *Options) Validate() error {
 	if err := bounds.Check(Scenario{Replicas: o.Replicas, Decisions: o.Decisions}); err != nil {
 		return wrong("", "%w", err)
 	}
+	if o.Replicas > 0 && o.Replicas < replicasForTwo && slices.Contains(slices.Concat(o.With, o.Only), "accomplice") {
+		return wrong("", "the fault accomplice needs at least %d replicas, because fewer tolerate only one faulty replica", replicasForTwo)
+	}
 	return o.validateNames()
 }
 
@@ -155,7 +158,7 @@ func (g *gen) chooseFailing(src Source) {
 		i := slices.Index(g.mayFail, 0)
 		g.mayFail[0], g.mayFail[i] = 0, g.mayFail[0]
 	}
-	if g.has["accomplice"] && g.s.Replicas >= 5 {
+	if g.has["accomplice"] && g.s.Replicas >= replicasForTwo {
 		g.planAccomplice(src)
 	}
 	for i, r := range g.mayFail {

@@ -51,7 +51,9 @@ func (c *simClient) knowsPrimary() bool { return len(c.w.sc.Changes) == 0 }
 
 // knowsOldest reports whether it also knows which call the client times. That is none of an evicted session, and none
 // while the oldest number is kept for a proof.
-func (c *simClient) knowsOldest() bool { return c.knowsPrimary() && !c.w.evicts() && !c.w.sc.Proofs }
+func (c *simClient) knowsOldest() bool {
+	return c.knowsPrimary() && !c.mayLoseSession() && !c.w.sc.Proofs
+}
 
 // allowance returns the bounds of the time for which a request may wait before it is late.
 func (c *simClient) allowance() span {

@@ -17,8 +17,8 @@ import (
 
 // Rare states of the windows.
 const (
-	windowSkipped = "window of a session skipped at once"
-	windowWrapped = "number in a reused place of its window"
+	windowSkipped = "request number a whole window ahead"
+	windowWrapped = "window of request numbers wrapped"
 )
 
 // withWrapping draws small windows and a small reply cache, and a client that crosses the window in large steps.

@@ -81,7 +81,7 @@ func (c *simClient) explains(x *call, i int, err error) bool {
 	switch {
 	case errors.Is(err, caller.ErrSessionExpired):
 		w.Sometimes(sessionExpired, true)
-		return isUnknown(err) && w.evicts()
+		return isUnknown(err) && c.mayLoseSession()
 	case isUnknown(err):
 		return errors.Is(err, caller.ErrClosed) || errors.Is(err, caller.ErrUnanswered) && w.sc.ClientWindow > 0
 	case differ:

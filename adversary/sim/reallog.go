@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -55,13 +54,21 @@ func (h *host) openLog() {
 		h.log = nil
 	case h.log == nil:
 		h.log = &realLog{}
-		h.useLog(func(l *realLog) (err error) {
-			l.Log, err = durability.Create(split(h.src, 53).Draw)
-			return cmp.Or(err, l.open(h, true), l.store.SaveOwner())
-		})
+		h.useLog(func(l *realLog) error { return l.create(h) })
 	default:
 		h.useLog(func(l *realLog) error { return l.restart(h) })
 	}
+}
+
+func (l *realLog) create(h *host) (err error) {
+	l.Log, err = durability.Create(split(h.src, 53).Draw)
+	if err != nil {
+		return err
+	}
+	if err := l.open(h, true); err != nil {
+		return err
+	}
+	return l.store.SaveOwner()
 }
 
 func (l *realLog) open(h *host, first bool) (err error) {
@@ -78,7 +85,8 @@ func (l *realLog) open(h *host, first bool) (err error) {
 // closeLog checks the real log when the run ends.
 func (h *host) closeLog() {
 	if len(h.disk.damaged) == 0 {
-		h.useLog(func(l *realLog) error { return cmp.Or(l.restart(h), l.Rot()) })
+		h.useLog(func(l *realLog) error { return l.restart(h) })
+		h.useLog((*realLog).Rot)
 	}
 }
 

@@ -18,7 +18,7 @@ func TestUsersCallEveryMethod(t *testing.T) {
 }
 
 func TestWindowsWrap(t *testing.T) {
-	search(t, sim.Options{Replicas: 4, Only: []string{"wrap"}}, "window of a session skipped at once", "number in a reused place of its window")
+	search(t, sim.Options{Replicas: 4, Only: []string{"wrap"}}, "request number a whole window ahead", "window of request numbers wrapped")
 }
 
 func TestRealLogMeetsFailures(t *testing.T) {
@@ -55,4 +55,6 @@ func TestMostAccomplicesAreDrawn(t *testing.T) {
 	}
 
 	require.GreaterOrEqual(t, pairs, runs*8/10)
+	small := sim.Options{Replicas: 4, With: []string{"accomplice"}}
+	require.ErrorContains(t, small.Validate(), "at least 5 replicas")
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // sessionModel is an independent model of the replicated session table: which sessions are open, which of their
-// numbers are new, and which one a new session evicts (X1, X10, X11, X13). Comparing the replicas only with each other would miss a bug that they share.
+// numbers are new, and which one a new session evicts (X1, X10, X11, X13). Comparing the replicas only with each other
+// would miss a bug that they share.
 type sessionModel struct {
 	limit      int
 	seq        message.Seq   // last block applied

@@ -27,7 +27,7 @@ func (c *simClient) onOpened(x *caller.Call) {
 	case c.reply.Code == message.ReplyRefused && c.w.sc.Calls > 0: // it has a lower nonce than an earlier process
 		c.w.Sometimes(nonceRefused, true)
 		return
-	case c.reply.Code == message.ReplyExpired && c.w.evicts():
+	case c.reply.Code == message.ReplyExpired && c.mayLoseSession():
 		c.w.Sometimes(sessionExpired, true)
 		return
 	case c.reply.Code == message.ReplyFull && c.w.evicts():
@@ -64,8 +64,10 @@ func (s *Scenario) evicts() bool {
 	return s.Sessions > 0 && s.Sessions < s.Clients+others
 }
 
-// evicts is like Scenario.evicts, but also allows for the clients that Byzantine replicas have invented, and for a
-// second process with a client's key.
+// evicts is like Scenario.evicts, but also allows for the clients that Byzantine replicas have invented.
 func (w *World) evicts() bool {
-	return w.displaced || w.sc.evicts() || w.sc.Sessions > 0 && len(w.corruptKeys) > len(w.sc.Byzantine)
+	return w.sc.evicts() || w.sc.Sessions > 0 && len(w.corruptKeys) > len(w.sc.Byzantine)
 }
+
+// mayLoseSession reports whether the client's session may be evicted, or replaced by a second process with its key.
+func (c *simClient) mayLoseSession() bool { return c.user.displaced || c.w.evicts() }

@@ -37,6 +37,7 @@ type user struct {
 	src       Source
 	taken     map[requestKey]bool        // the requests that a link has accepted
 	down      map[message.ReplicaID]bool // the links of this process that have failed
+	displaced bool                       // a second process has opened a session
 	calls     int
 	lastNonce uint64
 	sentAt    clock.Duration
@@ -177,12 +178,12 @@ func (c *simClient) close() {
 	if len(c.open) > 0 {
 		c.w.fail("I10", fmt.Sprintf("client %d is closed, but %d of its calls have no outcome", c.id, len(c.open)))
 	}
-	c.startWith(live && !c.w.evicts() && chance(c.user.src, "set-back", 50))
+	c.startWith(live && !c.mayLoseSession() && chance(c.user.src, "set-back", 50))
 }
 
 // displace has a second process with the client's key open a session, which ends the client's own at any moment.
 func (c *simClient) displace() {
-	c.w.displaced = true
+	c.user.displaced = true
 	r := message.Request{Type: message.RequestOpen, Client: c.key, Number: c.user.lastNonce + uint64(clock.Millisecond)/3}
 	c.w.issue(c.signer, &r)
 	for _, h := range c.w.hosts {

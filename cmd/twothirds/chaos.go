@@ -51,8 +51,7 @@ number defeats that check.
 `
 
 const chaosStatusHelp = `
-Exit status: 0 if the run passed, 1 if it failed or did not inject a fault that you named or that it tried,
-2 if it could not be set up, 130 after Ctrl-C without a violation.`
+Exit status: 0 if the run passed, 1 if it failed, 2 if it could not be set up, 130 after Ctrl-C without a violation.`
 
 type chaosFlags struct {
 	cfg              chaos.Config

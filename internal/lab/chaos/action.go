@@ -40,7 +40,7 @@ func (a *action) begin() (err error) {
 		a.ids = []int{a.primary()}
 	}
 	if len(a.ids) == 0 {
-		a.miss("its turn, because another fault held its replica")
+		a.miss("another fault held its replica")
 		return nil
 	}
 	a.from, a.active = a.meter.now(), append(a.active, a)
@@ -61,12 +61,11 @@ func (a *action) begin() (err error) {
 }
 
 // miss reports that the fault did not have its full effect, so it does not count.
-func (a *action) miss(what string) {
+func (a *action) miss(why string) {
 	a.hit = false
 	if a.ctx.Err() == nil {
-		a.missed[a.Kind] = what
-		a.say(fmt.Sprintf("%s missed %s", a.Kind, what))
-		a.skipped(fmt.Sprintf("in some rounds, %s missed %s", a.Kind, what))
+		a.say(fmt.Sprintf("%s does not count, because %s", a.Kind, why))
+		a.skipped(fmt.Sprintf("in some rounds, %s, because %s", a.Kind, why))
 	}
 }
 

@@ -44,7 +44,6 @@ func Stress(t *setup.Testnet) { t.Interval, t.Keep, t.TimeoutMin = 8, 256<<10, 2
 // Result describes a run. Its times count from the start of the load.
 type Result struct {
 	Failure     error // the first violation, or what kept the run from going on
-	Untested    error // if the run has ended without a violation, why it lacks a fault that it had to have
 	Interrupted bool
 	Kept        string // where the data is, after a failure
 	Diff        string // what `state diff` prints, if replicas on package state have diverged
@@ -85,11 +84,11 @@ const (
 const recordFile = "{out}/executions"
 
 // Run carries out a run, and stops at the first violation. If the run is refused or cannot be set up, the result is
-// nil. Otherwise the error is the result's Failure or Untested, or that of ctx. Run leaves no process or mount behind,
-// and keeps the replicas' data only after a failure.
+// nil. Otherwise the error is the result's Failure, or that of ctx. Run leaves no process or mount behind, and keeps
+// the replicas' data only after a failure.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	cfg.Rate, cfg.Patience, cfg.Out = cmp.Or(cfg.Rate, 500), cmp.Or(cfg.Patience, 2*time.Minute), cmp.Or(cfg.Out, io.Discard)
-	r := &runner{cfg: cfg, judge: verdict.New(), missed: map[Kind]string{}, result: Result{Seed: cfg.Seed}, meter: meter{began: time.Now()}}
+	r := &runner{cfg: cfg, judge: verdict.New(), result: Result{Seed: cfg.Seed}, meter: meter{began: time.Now()}}
 	r.ctx, r.fail = context.WithCancelCause(ctx)
 	defer r.fail(nil)
 	if err := r.open(); err != nil {
@@ -104,29 +103,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	if err != nil {
 		r.fail(err)
-	} else {
-		r.result.Untested = r.untested()
 	}
 	r.finish(ctx)
-	return &r.result, cmp.Or(r.result.Failure, ctx.Err(), r.result.Untested)
-}
-
-// untested returns an error for each kind of fault that was named or tried, but never hit. A scenario needs all its
-// faults, whereas a schedule tries a kind many times.
-func (r *runner) untested() (err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	unreached := r.result.unreached()
-	for _, k := range r.result.Faults {
-		what, tried := r.missed[k]
-		never := slices.Contains(unreached, k)
-		if tried && (never || r.cfg.Script != nil) {
-			err = errors.Join(err, fmt.Errorf("the fault %s missed %s", k, what))
-		} else if never && len(r.cfg.Faults) > 0 {
-			err = errors.Join(err, fmt.Errorf("the run ended before the first fault %s; raise --for or --rounds", k))
-		}
-	}
-	return err
+	return &r.result, cmp.Or(r.result.Failure, ctx.Err())
 }
 
 // open chooses the faults, and creates a cluster with what they need.

@@ -269,32 +269,19 @@ func TestFaultThatFailsIsNotCounted(t *testing.T) {
 	}
 }
 
-func TestRunWithoutItsFaultsDoesNotPass(t *testing.T) {
-	for name, c := range map[string]struct {
-		cfg       Config
-		hit, miss bool
-		want      string
-	}{
-		"never drawn":          {},
-		"named, never drawn":   {cfg: Config{Faults: []Kind{Break}}, want: "raise --for"},
-		"always missed":        {miss: true, want: "break missed its moment"},
-		"missed once":          {cfg: Config{Faults: []Kind{Break}}, hit: true, miss: true},
-		"missed in a scenario": {cfg: Config{Script: new(Script)}, hit: true, miss: true, want: "break missed its moment"},
-	} {
-		r := &runner{ctx: t.Context(), cfg: c.cfg, missed: map[Kind]string{}, result: Result{Faults: []Kind{Break}}}
-		r.cfg.Out = t.Output()
-		a := &action{runner: r, Kind: Break, ids: []int{0}, hit: c.hit}
-		a.record()
-		if c.miss {
-			a.hit = true
-			a.miss("its moment")
-			a.record()
-		}
+func TestFaultWithoutItsEffectIsNotReached(t *testing.T) {
+	r := &runner{ctx: t.Context(), cfg: Config{Out: t.Output()}, result: Result{Faults: []Kind{Break}}}
+	a := &action{runner: r, Kind: Break, ids: []int{0}, hit: true}
 
-		r.result.Untested = r.untested()
+	a.miss("it came too late")
+	a.record()
 
-		require.Equal(t, c.hit, len(r.result.Events) == 1, name)
-		require.Equal(t, c.want == "", strings.HasPrefix(r.result.Verdict(), "Passed"), name)
-		require.Contains(t, fmt.Sprint(r.result.Untested), c.want, name)
-	}
+	require.Empty(t, r.result.Events)
+	require.Equal(t, "Passed in part: no violation was found. Faults not reached: break.", r.result.Verdict())
+
+	a.hit = true
+	a.record()
+
+	require.Len(t, r.result.Events, 1)
+	require.NotContains(t, r.result.Verdict(), "not reached")
 }

@@ -124,7 +124,7 @@ func (a *action) awaitTransfer(id int) error {
 		return err
 	}
 	if !compacted {
-		a.miss("a crash during a state transfer, because the logs were not compacted in time; raise --rate")
+		a.miss("the logs were not compacted in time; raise --rate")
 		return nil
 	}
 	a.result.Transfers++
@@ -148,7 +148,7 @@ func (a *action) fill(id int) error {
 		}
 		// A database such as Pebble does not fail to open, but waits for space.
 		if !a.within(answerMax, stopped) && a.status(id) != nil && !a.within(a.provokeMax(), stopped) {
-			a.miss("a stop for lack of space, because the replica kept running on its full disk")
+			a.miss("the replica kept running on its full disk")
 		}
 	}
 	if err := a.cluster.Kill(id); err != nil {
@@ -195,9 +195,9 @@ func (a *action) lie(id int) error {
 func (a *action) endLie(id int) error {
 	switch effects, err := a.remote.Effects(a.ctx, id); {
 	case err != nil:
-		a.miss(fmt.Sprintf("the behaviour %s, because its effect could not be read: %v", a.Behaviour, err))
+		a.miss(fmt.Sprintf("the effect of the behaviour %s could not be read: %v", a.Behaviour, err))
 	case effects == 0:
-		a.miss(fmt.Sprintf("the behaviour %s, because it changed no message; raise --rate or --for", a.Behaviour))
+		a.miss(fmt.Sprintf("the behaviour %s changed no message", a.Behaviour))
 	default:
 		a.say(fmt.Sprintf("  replica %d has withheld, delayed or falsified %d messages", id, effects))
 	}

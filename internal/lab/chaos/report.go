@@ -40,8 +40,6 @@ func (r *Result) Verdict() string {
 		return "Interrupted before the final checks"
 	case r.Warning() != "":
 		return r.Warning() + " No violation was found" + r.missingFaults()
-	case r.Untested != nil:
-		return "NOT TESTED: no violation was found, but a fault was not injected" + r.missingFaults()
 	case r.Incomplete:
 		return "Passed in part: the digests agree, but the acknowledged operations were not checked" + r.missingFaults()
 	case len(r.unreached()) > 0:

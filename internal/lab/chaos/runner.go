@@ -46,7 +46,6 @@ type runner struct {
 	rounds      iter.Seq[Round]
 	seats       []int // the id in each seat
 	active      []*action
-	missed      map[Kind]string // what the last fault of a kind that did not have its full effect has missed
 	unchecked   []string
 
 	mu     sync.Mutex // guards newest, result.Events and result.Unchanged

@@ -2,6 +2,7 @@ package inject
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -67,6 +68,8 @@ func (f *face) Close() error {
 // witness is the endpoint of a behaviour. It counts the differences between what the engine and the behaviour send.
 type witness struct {
 	*links
+	uncounted []message.Kind
+
 	turn sync.Mutex           // held while the behaviour has a frame of the engine
 	due  atomic.Pointer[sent] // that frame, until it is passed on
 	// pieces has the data of the last piece for each peer, until it is passed on. Package host holds the pieces of a
@@ -86,14 +89,14 @@ func (w *witness) watch(behaviour transport.Endpoint) func(transport.Peer, trans
 		defer w.turn.Unlock()
 		if isPiece(f.Data) {
 			if _, withheld := w.pieces.Swap(to, string(f.Data)); withheld {
-				w.effects.Add(1)
+				w.count(f.Data)
 			}
 			return behaviour.Send(to, f)
 		}
 		w.due.Store(&sent{to, f.Data})
 		ok := behaviour.Send(to, f)
 		if w.due.Swap(nil) != nil {
-			w.effects.Add(1)
+			w.count(f.Data)
 		}
 		return ok
 	}
@@ -106,9 +109,16 @@ func (w *witness) Send(to transport.Peer, f transport.Frame) bool {
 	}
 	due := w.due.Load()
 	if due == nil || due.to != to || !bytes.Equal(due.data, f.Data) || !w.due.CompareAndSwap(due, nil) {
-		w.effects.Add(1)
+		w.count(f.Data)
 	}
 	return w.links.Send(to, f)
+}
+
+// count counts a frame that the behaviour has withheld, changed or added.
+func (w *witness) count(frame []byte) {
+	if len(frame) == 0 || !slices.Contains(w.uncounted, message.Kind(frame[0])) {
+		w.effects.Add(1)
+	}
 }
 
 func isPiece(frame []byte) bool { return len(frame) > 0 && message.Kind(frame[0]) == message.KindPiece }

@@ -271,7 +271,8 @@ func TestClockSteps(t *testing.T) {
 	require.GreaterOrEqual(t, connect(t, r).cfg.Clock.Now().Sub(before), clockStep, "it does not go back")
 }
 
-// A Byzantine replica invents answers to reads, also after a restart, until it is healed. Only deviations are effects.
+// A Byzantine replica invents answers to reads, also after a restart, until it is healed. Only the failure's own
+// deviations are effects.
 func TestByzantineReplica(t *testing.T) {
 	r := new(Replica)
 	first := connect(t, r)
@@ -298,11 +299,10 @@ func TestByzantineReplica(t *testing.T) {
 	g.hear(stranger, read)
 	invented := g.out.count(stranger)
 	require.Positive(t, invented)
-	require.Greater(t, r.effects.Load(), uint64(invented))
 
-	before := r.effects.Load()
 	g.Send(stranger, transport.Frame{Data: frame(&message.Events{})})
-	require.Equal(t, before+2, r.effects.Load(), "the events are replaced")
+	require.Contains(t, string(g.out.sent[stranger][invented]), "forged")
+	require.EqualValues(t, 1, r.effects.Load(), "every failure lies about reads and events, so those lies do not show this one")
 
 	r.Heal()
 	g.hear(stranger, read)

@@ -41,8 +41,8 @@ func known(names ...string) func(time.Duration, *lie) liar.Behaviour {
 	}
 }
 
-// corruption returns the corruption for a Byzantine failure. Every behaviour also lies about reads and events. r.mu is
-// held.
+// corruption returns the corruption for a Byzantine failure. Every behaviour also lies about reads and events, which
+// does not count as the failure's effect. r.mu is held.
 func (r *Replica) corruption(how benchmarks.Failure) corruption {
 	if how == benchmarks.MemberFlood {
 		return r.floodMembers
@@ -53,20 +53,20 @@ func (r *Replica) corruption(how benchmarks.Failure) corruption {
 	}
 	return r.behave(func(l *lie) liar.Behaviour {
 		return liar.Compose(lies[how](timeout, l), *liar.Find("false-answers"), *liar.Find("false-events"))
-	})
+	}, message.KindRead, message.KindAnswers, message.KindEvents)
 }
 
-// behave returns the corruption that runs a behaviour of package liar.
-func (r *Replica) behave(behaviour func(*lie) liar.Behaviour) corruption {
+// behave returns the corruption that runs a behaviour of package liar. Changes to some kinds of messages may be uncounted.
+func (r *Replica) behave(behaviour func(*lie) liar.Behaviour, uncounted ...message.Kind) corruption {
 	return func(f *face, door *message.Door) *lie {
-		l, w := new(lie), &witness{links: f.links}
+		l, w := new(lie), &witness{links: f.links, uncounted: uncounted}
 		h := host.New(new(behaviour(l)), door, r.cfg.Key, r.cfg.Self, 1)
 		l.send = w.watch(h.Wrap(w))
 		l.handler = func(from transport.Peer, data []byte) {
 			hidden := true
 			h.Handler(func(transport.Peer, []byte) { hidden = false })(from, data)
 			if hidden {
-				f.effects.Add(1)
+				w.count(data)
 				return
 			}
 			f.engine(from, data)
