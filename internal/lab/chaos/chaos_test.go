@@ -277,7 +277,7 @@ func TestFaultWithoutItsEffectIsNotReached(t *testing.T) {
 	a.record()
 
 	require.Empty(t, r.result.Events)
-	require.Equal(t, "Passed in part: no violation was found. Faults not reached: break.", r.result.Verdict())
+	require.Equal(t, "Passed in part: no violation was found. Faults not reached: break", r.result.Verdict())
 
 	a.hit = true
 	a.record()

@@ -94,7 +94,6 @@ func (c *Caller) resubmit(x *Call) {
 	}
 	c.seen = max(c.seen, x.seq)
 	c.session.release(x)
-	delete(c.expired, x.digest)
 	x.sent = false
 	x.age = cmp.Or(x.age, x.order)
 	c.requeue(x)

@@ -148,6 +148,28 @@ func TestRefusalLimitsTheSpanOfNumbers(t *testing.T) {
 	require.Equal(t, []*Call{beyond}, b.launched())
 }
 
+// A refusal can come after the session has ended. Further copies of it must not concern the operation, which may be executed under its
+// next number.
+func TestRefusalAfterTheEndOfItsSessionCountsOnce(t *testing.T) {
+	b, oldest := opened(t, config(1, 1, 1, 1))
+	for range windowMin - 1 {
+		x := b.submitted("within")
+		b.launched()
+		b.agree(done(x, "done"))
+	}
+	beyond := b.submitted("beyond")
+	b.launched()
+	refusal := coded(beyond, message.ReplyRefused)
+	b.agree(coded(oldest, message.ReplyExpired))
+
+	b.agree(refusal)
+	b.agree(refusal)
+
+	status := b.Status()
+	require.Equal(t, 1, status.Queued)
+	require.Zero(t, status.Outstanding)
+}
+
 // Only busy replies make a canceled operation report an overload.
 func TestOtherRepliesAreNoOverload(t *testing.T) {
 	b, x := opened(t, config(1, 1, 1, 1))
