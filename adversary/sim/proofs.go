@@ -105,7 +105,7 @@ func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result
 	if right && !slices.Contains(p.signers, from) {
 		p.signers = append(p.signers, from)
 	}
-	complete := uint64(len(p.signers)) >= c.epochs.Members().Needed(message.KindResult)
+	complete := p.complete(c.epochs.Members())
 	switch {
 	case p.k == nil && complete:
 		c.w.fail("X3", fmt.Sprintf("the signatures of replicas %v prove a result for an operation that client %d never submitted", p.signers, c.id))
@@ -127,6 +127,15 @@ func (c *simClient) onSigned(from message.ReplicaID, p *proof, m *message.Result
 // states reports whether a RESULT says what the proof claims.
 func (p *proof) states(m *message.Result) bool {
 	return m.Seq == p.claim.Seq && m.Request == p.claim.Request && m.Value == p.claim.Value
+}
+
+// complete reports whether the signers have enough voting power.
+func (p *proof) complete(members *message.Members) bool {
+	var power uint64
+	for _, id := range p.signers {
+		power += members.At(members.Index(id)).Power
+	}
+	return power >= members.Needed(message.KindResult)
 }
 
 func (p *proof) failed() bool { return p.k.Err() != nil }
