@@ -90,7 +90,7 @@ func (w *World) assignBehaviours(src Source, ring *cryptotest.Ring) {
 			Now:  func() clock.Instant { return w.now },
 			Send: h.forge, Interval: message.Seq(w.sc.Interval),
 			Retired:   func(id message.ReplicaID) message.Signer { return w.hosts[id].signer },
-			ClientKey: func(id message.ReplicaID) message.PublicKey { return w.clients[int(id)-w.sc.Replicas].key },
+			ClientKey: w.readerKey,
 			Invent: func(k int) message.Signer {
 				key := ring.Signer(firstInventedKey*(i+1) + k)
 				w.corruptKeys[key.Public()] = true
@@ -145,4 +145,12 @@ func (h *host) own(r *message.Requests) bool {
 // core also receives it.
 func (h *host) passesLiar(from message.ReplicaID, m message.Message) bool {
 	return h.liar == nil || h.w.brain.Receive(h.id, from, m)
+}
+
+// readerKey returns the key of a client, or of a Byzantine replica that reads as one.
+func (w *World) readerKey(id message.ReplicaID) message.PublicKey {
+	if int(id) < w.sc.Replicas {
+		return w.hosts[id].signer.Public()
+	}
+	return w.clients[int(id)-w.sc.Replicas].key
 }
