@@ -89,6 +89,7 @@ func (c *simClient) startWith(setBack bool) {
 		nonce = c.user.lastNonce - uint64(clock.Millisecond)
 	}
 	c.user.down = map[message.ReplicaID]bool{}
+	c.openingSince = nil
 	c.ackedInSession, c.following, c.home = 0, newFollowing(), c.chooseHome()
 	c.lateness = lateness{heard: make([]uint64, c.w.sc.Replicas)}
 	if c.rejected == 0 {

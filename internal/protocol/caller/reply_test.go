@@ -170,6 +170,25 @@ func TestRefusalAfterTheEndOfItsSessionCountsOnce(t *testing.T) {
 	require.Zero(t, status.Outstanding)
 }
 
+// A driver sleeps until the last Output.Next unless something is pending. A reply may begin a shorter wait.
+func TestReplyThatBeginsAWaitWakesTheDriver(t *testing.T) {
+	for name, code := range map[string]message.ReplyCode{"pause": message.ReplyBusy, "next opening": message.ReplyExpired} {
+		b, x := opened(t, config(1, 1, 1, 1))
+		b.opener.shorts = 3
+		if code == message.ReplyExpired {
+			b.submitted("queued")
+		}
+		b.asleepUntil = b.now.Add(10 * b.cfg.RetryMax) // as on a slow link
+
+		b.answer(x.target, coded(x, code))
+		b.answer(x.target+1, coded(x, code))
+
+		require.True(t, b.Pending(b.now), name)
+		require.True(t, b.Output(b.now).Next.After(b.now), name)
+		require.False(t, b.Pending(b.now), name)
+	}
+}
+
 // Only busy replies make a canceled operation report an overload.
 func TestOtherRepliesAreNoOverload(t *testing.T) {
 	b, x := opened(t, config(1, 1, 1, 1))
