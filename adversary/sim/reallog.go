@@ -128,6 +128,9 @@ func (l *realLog) restart(h *host) error {
 		return err
 	}
 	want := h.disk.recover(h.w.root)
+	if want.Epochs != nil && want.Epochs.Epoch() > want.State.Epoch {
+		want.State.Mute = 0 // it names a view of the earlier epoch, so the real log drops it with the switch
+	}
 	if what := differs(&got, &want); what != "" {
 		return fmt.Errorf("a start does not get %s as it was written", what)
 	}
