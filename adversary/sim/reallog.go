@@ -146,6 +146,9 @@ func (l *realLog) replay(h *host, r *core.Restored) error {
 	if claimed := l.store.Claimed(); claimed != max(h.disk.first, 1) {
 		return fmt.Errorf("it claims the blocks from %d on, but was compacted below %d", claimed, h.disk.first)
 	}
+	if next < h.disk.first {
+		return nil // it has lost its snapshots and fetched old blocks again, which a compacted log does not replay
+	}
 	err := l.store.Decided(message.Point{Seq: next - 1}, r, last, func(*core.Decided) error {
 		next++
 		return nil
