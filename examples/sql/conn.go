@@ -109,7 +109,7 @@ func (c conn) call(list map[string]statement, data []byte) (result []byte, refus
 	}
 	result, err = json.Marshal(map[string]any{"rows": rows})
 	if err != nil { // the rows have an infinite number or invalid UTF-8, as they do on every replica
-		return errValue.result(), true, nil
+		return errValue.result(), true, nil //nolint:nilerr // the failure is the result, and its text varies between processes
 	}
 	return result, false, nil
 }
